@@ -20,6 +20,10 @@ internal sealed class SchemaGate(ClusterNode node)
     /// <summary>The master's base address.</summary>
     public string MasterAddress => node.AddressOf(node.Master);
 
+    /// <summary>Adds the master's address if the leader has rejected a schema change. Returns other errors as they are.</summary>
+    public Failure Explain(Failure failure) =>
+        failure.Code == FailureCode.NotMaster ? Refusal() with { StatementIndex = failure.StatementIndex } : failure;
+
     /// <summary>The error for a schema change sent to another node than the master.</summary>
     /// <param name="advice">What to do instead of sending the statement there; null for that.</param>
     public Failure Refusal(string? advice = null) =>

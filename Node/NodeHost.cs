@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using DistDb.Master;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Calls;
 using DistDb.Node.Api.Changes;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Monitoring;
@@ -341,6 +342,7 @@ internal static partial class NodeHost
                 AnswerHeaders.NameLeader(context, node.Id, node.Leader);
                 return next(context);
             });
+        CallEndpoint.Map(app);
         ConsoleEndpoints.Map(app);
         QueryEndpoint.Map(app);
         OutboxEndpoints.Map(app);
@@ -375,7 +377,7 @@ internal static partial class NodeHost
 
     private static void ConfigureConnections(ListenOptions listen)
     {
-        // With HTTP/1.1, a connection has one request at a time. All limits depend on that.
+        // With HTTP/1.1, a connection has one request at a time. The limits depend on that, except those for calls (CallEndpoint).
         listen.Protocols = HttpProtocols.Http1;
         var limit = listen.ApplicationServices.GetRequiredService<ConnectionLimit>();
         listen.Use(next => connection => limit.TrackAsync(connection, next));
@@ -507,7 +509,13 @@ internal static partial class NodeHost
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes, MemoryBudget.NodeFreeBytes));
         services.AddSingleton(new QueuedWrites(settings.Replication.Runtime.Time));
         services.AddSingleton<RowStreamWriter>();
+        services.AddSingleton<QueryService>();
         services.AddSingleton<QueryEndpoint>();
+        services.AddSingleton<TransactionService>();
+        services.AddSingleton<TransactionEndpoints>();
+        services.AddSingleton(settings.Http);
+        services.AddSingleton<CallService>();
+        services.AddSingleton<CallEndpoint>();
         services.AddSingleton(provider => new StreamTokenSigner(SecretsOf(provider)));
         services.AddSingleton<StreamStore>();
         services.AddSingleton<StreamOwnerProxy>();
@@ -515,7 +523,7 @@ internal static partial class NodeHost
         HealthEndpoints.AddChecks(services);
         services.AddSingleton(provider => new MachineMonitor(
             provider.GetRequiredService<ClusterNode>(),
-            () => provider.GetRequiredService<TlsStore>().Current.Certificate?.NotAfter.ToUniversalTime(),
+            CertificateExpiryOf(provider.GetRequiredService<TlsStore>()),
             provider.GetRequiredService<MetricStore>().Instruments,
             settings.DescribeCommon(),
             settings.Replication.Runtime.Time
@@ -562,6 +570,9 @@ internal static partial class NodeHost
         ));
         services.AddHostedService<OrderlyStop>();
     }
+
+    /// <summary>Must not need the container, because an application's exporter may read gauges after the node was disposed.</summary>
+    private static Func<DateTimeOffset?> CertificateExpiryOf(TlsStore tls) => () => tls.Current.Certificate?.NotAfter.ToUniversalTime();
 
     private static Func<IReadOnlyList<byte[]>> SecretsOf(IServiceProvider provider)
     {

@@ -1,3 +1,4 @@
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -12,6 +13,15 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// keep them for the query history, and for the names of columns such as <c>SELECT @a</c>.
     /// </summary>
     private const int NamesMax = 1000;
+
+    /// <summary>The statements of each command text, without values, and the names of their parameters.</summary>
+    private static readonly ParseCache<(BoundStatement Statement, IReadOnlyList<string?> Names)[]> _texts = new(text =>
+        [
+            .. from statement in StatementSplitter.Split(text)
+            let names = ParameterNames.Find(statement.Text)
+            select (new BoundStatement(TextFor(statement.Text, names.Count), []), names),
+        ]
+    );
 
     /// <summary>A statement without an effect.</summary>
     public static BoundStatement Nothing { get; } = new("SELECT 1", []);
@@ -29,15 +39,12 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// <exception cref="InvalidOperationException">A value is missing or has a type that SQLite cannot store; nothing was sent.</exception>
     public static IReadOnlyList<BoundStatement> Of(string text, IReadOnlyList<DistDbParameter> parameters)
     {
-        var statements = new List<BoundStatement>();
         var lookup = new ParameterLookup(parameters);
-        foreach (var statement in StatementSplitter.Split(text))
-        {
-            statements.Add(Bind(statement.Text, lookup));
-        }
-
-        return statements;
+        return Array.ConvertAll(_texts.Get(text), parsed => parsed.Statement.Bind(parsed.Names, lookup));
     }
+
+    /// <summary>Returns what a node needs of it.</summary>
+    public CallStatement ForCall() => new(Sql, Values, ExpectedRows, References);
 
     /// <summary>Returns this statement with a value for each of its parameters.</summary>
     public BoundStatement WithValues(IReadOnlyList<SqlValue> values) => new(TextFor(Sql, values.Count), values);
@@ -63,9 +70,8 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
 
     private static string TextFor(string sql, int parameterCount) => parameterCount > NamesMax ? ParameterNames.Anonymize(sql) : sql;
 
-    private static BoundStatement Bind(string sql, ParameterLookup parameters)
+    private BoundStatement Bind(IReadOnlyList<string?> names, ParameterLookup parameters)
     {
-        var names = ParameterNames.Find(sql);
         var values = new SqlValue[names.Count];
         Dictionary<int, ResultReference>? references = null;
         List<string>? missing = null;
@@ -86,7 +92,11 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
         }
 
         return missing is null
-            ? new(TextFor(sql, names.Count), values) { References = references }
+            ? this with
+            {
+                Values = values,
+                References = references,
+            }
             : throw new InvalidOperationException(
                 $"Values are missing for these parameters: {string.Join(", ", missing)}. Nothing was sent."
             );

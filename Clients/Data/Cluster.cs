@@ -1,8 +1,7 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Globalization;
-using System.Net.Http.Headers;
-using System.Net.Sockets;
-using System.Security.Authentication;
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -14,14 +13,8 @@ namespace DistDb.Data;
 /// </summary>
 internal sealed class Cluster
 {
-    /// <summary>
-    /// Larger bodies are sent only after the node has accepted their size. It closes the connection if it rejects a body, and its error
-    /// would be lost while the body is being sent.
-    /// </summary>
-    private const int UnannouncedBytesMax = 64 * 1024;
-
-    /// <summary>If a node has not responded for this time, its health is checked.</summary>
-    private static readonly TimeSpan _signOfLife = TimeSpan.FromSeconds(2);
+    /// <summary>The time limit of the read that checks whether <see cref="Index"/> is still valid.</summary>
+    private static readonly TimeSpan _indexCheckTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// Extra time after a request's timeout: the node responds when the timeout expires, and the response needs time to arrive.
@@ -31,8 +24,6 @@ internal sealed class Cluster
     private static readonly ConcurrentDictionary<(string Servers, string? Token, string? Ca), Cluster> _known = [];
 
     private readonly Uri[] _servers;
-    private readonly HttpClient _http;
-    private readonly AuthenticationHeaderValue? _authorization;
     private readonly LeaderFinder _leader;
     private int _current;
     private long _index;
@@ -43,16 +34,28 @@ internal sealed class Cluster
     public Cluster(Uri[] servers, string? token, HttpClient http)
     {
         _servers = servers;
-        _http = http;
-        _authorization = token is null ? null : new("Bearer", token);
+        Http = new(http, token);
+        Transport = Network = new(Http, new(servers.Length > 1 ? ConnectionLimits.FailoverSilence : ConnectionLimits.SingleServerSilence));
         _leader = new(servers.Length, FindIdAsync);
     }
 
     /// <summary>The node for reads: the last that responded, unless it was only chosen as the leader.</summary>
     public Uri Current => _servers[Volatile.Read(ref _current)];
 
-    /// <summary>The node in this process, if any.</summary>
-    public ILocalNode? Local { get; private init; }
+    /// <summary>Sends requests that are no calls.</summary>
+    public NodeHttp Http { get; }
+
+    /// <summary>The connections to the nodes.</summary>
+    public NetworkTransport Network { get; }
+
+    /// <summary>Carries the calls. It is the <see cref="Network"/>, unless that is replaced before the first one.</summary>
+    public ICallTransport Transport { get; set; }
+
+    /// <summary>Starts the node in this process without a time limit, and returns its version of SQLite; null without one.</summary>
+    public Func<CancellationToken, Task<string>>? StartLocalNode { get; set; }
+
+    /// <summary>The ids for writes.</summary>
+    public WriteIds Ids { get; } = new(TimeProvider.System);
 
     /// <summary>How long a request is repeated while no node accepts it, even if its timeout is longer. Default: no limit.</summary>
     public TimeSpan RetryTimeMax { get; init; } = TimeSpan.MaxValue;
@@ -64,21 +67,28 @@ internal sealed class Cluster
     public long Index => Volatile.Read(ref _index);
 
     /// <exception cref="ArgumentException">The CA file cannot be read.</exception>
-    public static Cluster Of(DistDbConnectionStringBuilder settings)
-    {
-        var servers = settings.ServerAddresses;
-        return _known.GetOrAdd(
-            (string.Join(',', servers.Select(server => server.Authority)) + servers[0].Scheme, settings.Token, settings.Ca),
-            key => new(servers, key.Token, HttpClients.Of(key.Ca))
+    public static Cluster Of(ParsedConnectionString settings) =>
+        _known.GetOrAdd(
+            (
+                string.Join(',', settings.Servers.Select(server => server.Authority)) + settings.Servers[0].Scheme,
+                settings.Token,
+                settings.Ca
+            ),
+            key => new(settings.Servers, key.Token, HttpClients.Of(key.Ca))
         );
-    }
 
     /// <summary>Creates the state for the connections of a data source with its own handler.</summary>
-    public static Cluster Of(DistDbConnectionStringBuilder settings, HttpMessageHandler handler, ILocalNode? local) =>
-        new(settings.ServerAddresses, settings.Token, new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan })
-        {
-            Local = local,
-        };
+    public static Cluster Of(ParsedConnectionString settings, HttpMessageHandler handler) =>
+        new(settings.Servers, settings.Token, new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan });
+
+    /// <summary>Contacts a node, unless that has been done, and sets the <see cref="ServerVersion"/>.</summary>
+    /// <exception cref="DistDbException">No node responded, or the token is not valid.</exception>
+    public async ValueTask OpenAsync(TimeSpan timeout, CancellationToken cancellation) =>
+        ServerVersion ??= StartLocalNode is { } start
+            ? await start(cancellation).ConfigureAwait(false)
+            : (
+                await SendAsync(new(timeout), (server, _, limit) => Network.ConnectAsync(server, limit), cancellation).ConfigureAwait(false)
+            ).SqliteVersion;
 
     /// <summary>Records the log index of a response. The recorded index never decreases.</summary>
     public void RecordIndex(long index)
@@ -111,22 +121,8 @@ internal sealed class Cluster
     public async Task CatchUpAsync(string database, TimeSpan timeout, CancellationToken cancellation)
     {
         var seen = Index;
-        var read = new ServerRequest("/query")
-        {
-            Body = timeoutMs =>
-                RequestJson.Query(
-                    BoundStatement.Nothing,
-                    counters: null,
-                    database,
-                    id: null,
-                    DistDbConsistency.Strong,
-                    minIndex: 0,
-                    timeoutMs
-                ),
-            MayWrite = false,
-            Timeout = timeout,
-        };
-        RecordLogEnd((await SendAsync(read, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false)).Index, seen);
+        var read = new Call(CallKind.Query, [BoundStatement.Nothing.ForCall()]) { Database = database, Options = CallOptions.Strong };
+        RecordLogEnd((await SendAsync(read, timeout, cancellation).ConfigureAwait(false)).Index, seen);
     }
 
     /// <summary>
@@ -137,7 +133,7 @@ internal sealed class Cluster
     {
         try
         {
-            await CatchUpAsync(database, _signOfLife, cancellation).ConfigureAwait(false);
+            await CatchUpAsync(database, _indexCheckTimeout, cancellation).ConfigureAwait(false);
         }
         catch (DistDbException)
         {
@@ -145,18 +141,43 @@ internal sealed class Cluster
         }
     }
 
+    /// <summary>Sends a call that is safe to repeat, as <see cref="SendAsync{T}"/> does. A call with an id may write.</summary>
+    /// <param name="call">The call.</param>
+    /// <param name="timeout">Time limit for all attempts.</param>
+    /// <param name="cancellation">Cancels the call; its outcome is then unknown.</param>
+    /// <param name="streams">Whether to return at the first rows of a query. A failure after them cannot be hidden by another attempt.</param>
+    /// <param name="waitsForTurn">See <see cref="ServerRequest.WaitsForTurn"/>.</param>
+    /// <exception cref="DistDbException">The call was rejected, or no node responded.</exception>
+    public Task<Answer> SendAsync(
+        Call call,
+        TimeSpan timeout,
+        CancellationToken cancellation,
+        bool streams = false,
+        bool waitsForTurn = false
+    ) =>
+        SendAsync(
+            new(timeout)
+            {
+                MayWrite = call.Id is not null,
+                Id = call.Id,
+                PrefersLeader = PrefersLeader(call),
+                WaitsForTurn = waitsForTurn,
+            },
+            (server, left, limit) => TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams),
+            cancellation
+        );
+
     /// <summary>
     /// Sends a request to the current node, or a write to the leader if its address is known. After transient failures, sends it to the
     /// others in turn until the timeout.
     /// </summary>
     /// <param name="request">The request; it must be safe to repeat.</param>
-    /// <param name="read">Reads the response and owns it. A <see cref="NodeFailure"/> or stream exception counts as a failure of the
-    /// node.</param>
+    /// <param name="attempt">Sends it to a node, with the time that is left or null. It throws a <see cref="NodeFailure"/>.</param>
     /// <param name="cancellation">Cancels the request; its outcome is then unknown.</param>
     /// <exception cref="DistDbException">The request was rejected, or no node responded.</exception>
     public async Task<T> SendAsync<T>(
         ServerRequest request,
-        Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
+        Func<Uri, TimeSpan?, CancellationToken, Task<T>> attempt,
         CancellationToken cancellation
     )
     {
@@ -182,7 +203,7 @@ internal sealed class Cluster
             NodeFailure failure;
             try
             {
-                var answer = await TryAsync(server, request, Left(), read, limit.Token).ConfigureAwait(false);
+                var answer = await attempt(server, Left(), limit.Token).ConfigureAwait(false);
                 if (next is null && beganAtCurrent)
                 {
                     Volatile.Write(ref _current, place);
@@ -256,57 +277,33 @@ internal sealed class Cluster
             request.Timeout == Timeout.InfiniteTimeSpan ? null : request.Timeout - TimeProvider.System.GetElapsedTime(start);
     }
 
-    /// <summary>
-    /// Sends a request to one node, without retries. If there are other nodes, the health of a node that does not respond is checked
-    /// repeatedly, and the request is abandoned if the check fails.
-    /// </summary>
-    /// <param name="server">The node.</param>
-    /// <param name="request">The request.</param>
-    /// <param name="left">The timeout for the node to apply, unless its maximum is shorter; null for that maximum.</param>
-    /// <param name="read">Reads the response and owns it.</param>
-    /// <param name="cancellation">Cancels the request.</param>
+    /// <summary>Sends a call to one node, without retries.</summary>
     /// <exception cref="NodeFailure">The node did not respond, or responded with an error.</exception>
-    public async Task<T> TryAsync<T>(
-        Uri server,
-        ServerRequest request,
-        TimeSpan? left,
-        Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
-        CancellationToken cancellation
-    )
+    public async Task<Answer> TryAsync(Uri server, Call call, CancellationToken cancellation, bool streams = false)
     {
-        using var timeoutSource = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var exchange = ExchangeAsync(server, request, left, read, timeoutSource.Token);
-        while (_servers.Length > 1)
+        if (Activity.Current is { IdFormat: ActivityIdFormat.W3C } span)
         {
-            try
-            {
-                return await exchange.WaitAsync(_signOfLife, CancellationToken.None).ConfigureAwait(false);
-            }
-            catch (TimeoutException e) when (e != exchange.Exception?.InnerException)
-            {
-                // The response may have arrived since the timeout; then the loop returns it.
-                if (
-                    !await IsAliveAsync(server, cancellation).ConfigureAwait(false)
-                    && !exchange.IsCompleted
-                    && !cancellation.IsCancellationRequested
-                )
-                {
-                    await timeoutSource.CancelAsync().ConfigureAwait(false);
-                    try
-                    {
-                        // Use the response if it has just arrived.
-                        return await exchange.ConfigureAwait(false);
-                    }
-                    catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-                    {
-                        throw NodeFailure.Unreachable(server, "it does not respond", request.MayWrite);
-                    }
-                }
-            }
+            call = call with { TraceParent = span.Id, TraceState = span.TraceStateString };
         }
 
-        return await exchange.ConfigureAwait(false);
+        var answer = await Transport.CallAsync(server, call, cancellation).ConfigureAwait(false);
+        answer.Server = server;
+        RecordIndex(answer.Index);
+        if (PrefersLeader(call) && answer.Leader is { } leader)
+        {
+            _leader.OnResponse(Array.IndexOf(_servers, server), answer.Node, leader);
+        }
+
+        if (answer.HasMoreRows && !streams)
+        {
+            await answer.Results[0].ReadAllAsync(cancellation).ConfigureAwait(false);
+        }
+
+        return answer;
     }
+
+    /// <summary>The <see cref="Call.TimeoutMs"/> for a time; for null, the longest that the node allows.</summary>
+    public static int ToTimeoutMs(TimeSpan? time) => (int)Math.Clamp(time?.TotalMilliseconds ?? int.MaxValue, 1, int.MaxValue);
 
     /// <summary>The servers that may be the master, the most likely first, after one has reported that it is not.</summary>
     public IEnumerable<Uri> FindMaster(NodeFailure refusal) =>
@@ -339,10 +336,10 @@ internal sealed class Cluster
 
         return new(message, failure.Code, isTransient, outcome, inner)
         {
-            SqliteExtendedErrorCode = failure.SqliteCode,
+            SqliteExtendedErrorCode = failure.Error?.SqliteCode ?? 0,
             Statement = failure.Statement,
-            Counters = outcome == DistDbOutcome.Unknown ? SessionCounters.Unknown : failure.Counters,
-            OpenTransaction = failure.TransactionState == "open" ? failure.TransactionPath : null,
+            Counters = outcome == DistDbOutcome.Unknown ? SessionCounters.Unknown : failure.Error?.Counters,
+            OpenTransaction = failure.TransactionState == "open" ? failure.Error!.Transaction : null,
             Server = failure.Server,
             WriteId = request.MayWrite ? request.Id : null,
             HttpStatus = failure.Status,
@@ -361,136 +358,19 @@ internal sealed class Cluster
             )
         );
 
-    /// <summary>Sends a request and reads the response.</summary>
-    private async Task<T> ExchangeAsync<T>(
-        Uri server,
-        ServerRequest request,
-        TimeSpan? left,
-        Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
-        CancellationToken cancellation
-    )
-    {
-        HttpResponseMessage? response = null;
-        var isTaken = false;
-        try
-        {
-            response = await SendOnceAsync(server, request, left, cancellation).ConfigureAwait(false);
-            if (!response.IsSuccessStatusCode)
-            {
-                throw NodeFailure.Problem(
-                    server,
-                    response,
-                    await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false)
-                );
-            }
+    private static bool PrefersLeader(Call call) => call.Kind is CallKind.Exec or CallKind.Batch or CallKind.Begin;
 
-            if (response.Headers.TryGetValues("X-DistDb-Index", out var index))
-            {
-                RecordIndex(long.Parse(index.First(), CultureInfo.InvariantCulture));
-            }
-
-            if (request.PrefersLeader && IdIn(response, "X-DistDb-Node") is { } node && IdIn(response, "X-DistDb-Leader") is { } leader)
-            {
-                _leader.OnResponse(Array.IndexOf(_servers, server), node, leader);
-            }
-
-            var answer = await read(server, response, cancellation).ConfigureAwait(false);
-            isTaken = true;
-            return answer;
-        }
-        catch (HttpRequestException e)
-        {
-            var wasSent =
-                e.HttpRequestError
-                is not (HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError);
-            throw NodeFailure.Unreachable(server, Reason(e), request.MayWrite && wasSent, e);
-        }
-        catch (Exception e) when (e is IOException or SocketException)
-        {
-            // HttpClient throws a bare SocketException if the server closes the connection right after accepting it.
-            throw NodeFailure.Unreachable(server, e.Message, request.MayWrite, e);
-        }
-        catch (Exception e) when (e is System.Text.Json.JsonException or FormatException or InvalidOperationException)
-        {
-            throw NodeFailure.NotADistDbNode(server, (int)(response?.StatusCode ?? 0), e);
-        }
-        catch (OperationCanceledException e) when (!cancellation.IsCancellationRequested)
-        {
-            // HttpClient's connect timeout has expired.
-            throw NodeFailure.Unreachable(server, "no connection within 3 s", mayBeDone: false, e);
-        }
-        finally
-        {
-            if (!isTaken)
-            {
-                response?.Dispose();
-            }
-        }
-    }
-
-    private async Task<HttpResponseMessage> SendOnceAsync(Uri server, ServerRequest request, TimeSpan? left, CancellationToken cancellation)
-    {
-        var body = request.Body?.Invoke(left is { } time ? (int)Math.Clamp(time.TotalMilliseconds, 1, int.MaxValue) : int.MaxValue);
-        using var message = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Post, new Uri(server, request.Path))
-        {
-            Content = body is null ? null : new ReadOnlyMemoryContent(body.Value) { Headers = { ContentType = new("application/json") } },
-            Headers = { Authorization = _authorization, ExpectContinue = body?.Length > UnannouncedBytesMax ? true : null },
-        };
-        return await _http.SendAsync(message, HttpCompletionOption.ResponseHeadersRead, cancellation).ConfigureAwait(false);
-    }
-
-    private static int? IdIn(HttpResponseMessage response, string header) =>
-        response.Headers.TryGetValues(header, out var values) ? int.Parse(values.First(), CultureInfo.InvariantCulture) : null;
-
-    /// <summary>Requests the node id of a server; null if it does not respond with one.</summary>
+    /// <summary>Finds the node id of a server; null if it does not respond with one.</summary>
     private async Task<int?> FindIdAsync(int place)
     {
-        using var limit = new CancellationTokenSource(_signOfLife);
         try
         {
-            var status = new ServerRequest("/status") { MayWrite = false, Timeout = _signOfLife };
-            return await ExchangeAsync(_servers[place], status, _signOfLife, ReadIdAsync, limit.Token).ConfigureAwait(false);
+            return (await Network.ConnectAsync(_servers[place], CancellationToken.None).ConfigureAwait(false)).Node;
         }
-        catch (Exception e) when (e is NodeFailure or OperationCanceledException)
+        catch (NodeFailure)
         {
             // Such a server must not be preferred. Requests that need it report its errors.
             return null;
         }
     }
-
-    private static async Task<int?> ReadIdAsync(Uri server, HttpResponseMessage response, CancellationToken cancellation)
-    {
-        using (response)
-        {
-            var body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-            using var json = System.Text.Json.JsonDocument.Parse(body);
-            return json.RootElement.TryGetProperty("id", out var id) ? id.GetInt32() : null;
-        }
-    }
-
-    /// <summary>Checks whether a node that does not respond is still running and reachable.</summary>
-    private async Task<bool> IsAliveAsync(Uri server, CancellationToken cancellation)
-    {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(_signOfLife);
-        try
-        {
-            using var response = await _http
-                .GetAsync(new Uri(server, "/health/live"), HttpCompletionOption.ResponseHeadersRead, limit.Token)
-                .ConfigureAwait(false);
-            return true;
-        }
-        catch (Exception e) when (e is HttpRequestException or IOException or SocketException or OperationCanceledException)
-        {
-            return false;
-        }
-    }
-
-    private static string Reason(HttpRequestException e) =>
-        e.InnerException switch
-        {
-            AuthenticationException { InnerException: { } inner } => $"TLS: {inner.Message}",
-            { } inner => inner.Message,
-            null => e.Message,
-        };
 }

@@ -1,15 +1,14 @@
 using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
-using System.Text.Json;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
 /// <summary>
-/// A connection to a cluster. It is cheap to create and has no socket of its own: all connections of a process share the HTTP connections
-/// and the choice of the current node. Reads on any node include at least what the process has already seen. Outside of transactions,
-/// several threads may execute commands concurrently.
+/// A connection to a cluster. It is cheap to create and has no socket of its own: all connections of a process share one socket to each
+/// node, and the choice of the current node. Reads on any node include at least what the process has already seen. Outside of
+/// transactions, several threads may execute commands concurrently.
 /// </summary>
 public sealed class DistDbConnection : DbConnection
 {
@@ -19,14 +18,14 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>A week. Longer timeouts count as unlimited, because timers do not support multiples of them.</summary>
     private const int TimeoutSecondsMax = 7 * 24 * 3600;
 
-    private DistDbConnectionStringBuilder _settings = [];
+    private ParsedConnectionString _settings;
     private string _connectionString = "";
     private string _database = "main";
     private Cluster? _cluster;
     private ConnectionState _state;
 
     /// <summary>Creates a connection to <c>http://localhost:8080</c>, unless <see cref="ConnectionString"/> is set.</summary>
-    public DistDbConnection() => Session = new(this, _settings);
+    public DistDbConnection() => ConnectionString = "";
 
     /// <summary>Creates a connection from a connection string (see <see cref="DistDbConnectionStringBuilder"/>).</summary>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
@@ -41,7 +40,7 @@ public sealed class DistDbConnection : DbConnection
     public override string ConnectionString
     {
         get => _connectionString;
-        [MemberNotNull(nameof(Session))]
+        [MemberNotNull(nameof(Session), nameof(_settings))]
         set
         {
             if (_state != ConnectionState.Closed)
@@ -49,9 +48,7 @@ public sealed class DistDbConnection : DbConnection
                 throw new InvalidOperationException("The connection string can be set only while the connection is closed.");
             }
 
-            var settings = new DistDbConnectionStringBuilder(value);
-            settings.Validate();
-            (_settings, IsOffline) = (settings, settings.Offline);
+            _settings = ParsedConnectionString.Of(value);
             _connectionString = value ?? "";
             _database = _settings.Database;
             _cluster = null;
@@ -63,7 +60,7 @@ public sealed class DistDbConnection : DbConnection
     public override string Database => _database;
 
     /// <summary>The address of the current node; before the first request, the first server.</summary>
-    public override string DataSource => (_cluster?.Current ?? _settings.ServerAddresses[0]).GetLeftPart(UriPartial.Authority);
+    public override string DataSource => (_cluster?.Current ?? _settings.Servers[0]).GetLeftPart(UriPartial.Authority);
 
     /// <summary>The version of SQLite on the first node contacted. Libraries choose their SQL by it.</summary>
     /// <exception cref="InvalidOperationException">The connection is closed.</exception>
@@ -110,7 +107,7 @@ public sealed class DistDbConnection : DbConnection
     internal Session Session { get; private set; }
 
     /// <inheritdoc cref="DistDbConnectionStringBuilder.Offline"/>
-    internal bool IsOffline { get; private set; }
+    internal bool IsOffline => _settings.Offline;
 
     /// <summary>The object from <see cref="BeginTransaction()"/>, or null. A transaction that SQL has begun has none.</summary>
     internal DistDbTransaction? Transaction { get; set; }
@@ -135,42 +132,9 @@ public sealed class DistDbConnection : DbConnection
             return;
         }
 
-        var cluster = _cluster ??= Cluster.Of(_settings);
-        if (cluster is { ServerVersion: null, Local: { } local })
-        {
-            cluster.ServerVersion = await local.OpenAsync(cancellationToken).ConfigureAwait(false);
-        }
-
-        if (cluster.ServerVersion is null)
-        {
-            var status = new ServerRequest("/status") { MayWrite = false, Timeout = TimeSpan.FromSeconds(ConnectionTimeout) };
-            cluster.ServerVersion = await cluster
-                .SendAsync(
-                    status,
-                    async (_, response, timeLimit) =>
-                    {
-                        using (response)
-                        {
-                            var body = await response.Content.ReadAsByteArrayAsync(timeLimit).ConfigureAwait(false);
-                            using var json = JsonDocument.Parse(body);
-                            return
-                                json.RootElement.TryGetProperty("versions", out var versions)
-                                && versions.TryGetProperty("sqlite", out var version)
-                                ? version.GetString() ?? ""
-                                : throw new FormatException("The status contains no versions.");
-                        }
-                    },
-                    cancellationToken
-                )
-                .ConfigureAwait(false);
-        }
-
-        if (_settings.Token is not null)
-        {
-            var shown = new DistDbConnectionStringBuilder(_connectionString) { Token = null };
-            _connectionString = shown.ConnectionString;
-        }
-
+        _cluster ??= _settings.Cluster;
+        await _cluster.OpenAsync(TimeSpan.FromSeconds(ConnectionTimeout), cancellationToken).ConfigureAwait(false);
+        _connectionString = _settings.TextWithoutToken;
         SetState(ConnectionState.Open);
     }
 
@@ -389,6 +353,7 @@ public sealed class DistDbConnection : DbConnection
     internal void MoveTo(Cluster cluster)
     {
         cluster.RecordIndex(_cluster?.Index ?? 0);
+        _cluster?.Network.Close();
         _cluster = cluster;
     }
 

@@ -2,7 +2,6 @@ using System.Collections;
 using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -29,7 +28,6 @@ public sealed class DistDbDataReader : DbDataReader
     private long _count;
     private long _recordsAffected = -1;
     private bool _isClosed;
-    private volatile bool _isLate;
     private Dictionary<string, int>? _ordinals;
     private Type?[]? _types;
 
@@ -120,8 +118,8 @@ public sealed class DistDbDataReader : DbDataReader
 
     /// <summary>Advances to the next row.</summary>
     /// <returns>Whether there is another row.</returns>
-    /// <exception cref="DistDbException">The connection was lost. The rows read so far are valid, and the query can be
-    /// repeated.</exception>
+    /// <exception cref="DistDbException">The query has failed, or the connection was lost. The rows read so far are
+    /// valid.</exception>
     public override Task<bool> ReadAsync(CancellationToken cancellationToken)
     {
         var next = ReadNextAsync(cancellationToken);
@@ -327,7 +325,7 @@ public sealed class DistDbDataReader : DbDataReader
         while (
             !_behavior.HasFlag(CommandBehavior.SingleRow)
             && result?.Rest is { } rest
-            && (rest.TryReadRow(out var buffered) ? buffered : await ReceiveAsync(rest, cancellationToken).ConfigureAwait(false)) is { } row
+            && (rest.TryReadRow(out var buffered) ? buffered : await ReceiveAsync(cancellationToken).ConfigureAwait(false)) is { } row
         )
         {
             result.Rows.Add(row);
@@ -417,69 +415,28 @@ public sealed class DistDbDataReader : DbDataReader
             return new(false);
         }
 
-        if (!rest.TryReadRow(out _row))
+        if (cancellation.IsCancellationRequested || _cancel.IsCancellationRequested || !rest.TryReadRow(out _row))
         {
-            return ReadOnAsync(rest, cancellation);
+            return ReadOnAsync(cancellation);
         }
 
         _count++;
         return new(true);
     }
 
-    private async ValueTask<bool> ReadOnAsync(AnswerReader rest, CancellationToken cancellation)
+    private async ValueTask<bool> ReadOnAsync(CancellationToken cancellation)
     {
-        _row = await ReceiveAsync(rest, cancellation).ConfigureAwait(false);
+        _row = await ReceiveAsync(cancellation).ConfigureAwait(false);
         _count += _row is null ? 0 : 1;
         return _row is not null;
     }
 
     /// <summary>Waits for the next row of a streamed result; null at its end.</summary>
-    private async ValueTask<SqlValue[]?> ReceiveAsync(AnswerReader rest, CancellationToken cancellation)
+    private async ValueTask<SqlValue[]?> ReceiveAsync(CancellationToken cancellation)
     {
-        SqlValue[]? row;
         using var _ = Join(cancellation);
-        using var limit = new Timer(
-            static reader => ((DistDbDataReader)reader!).EndLate(),
-            this,
-            _execution.Timeout,
-            Timeout.InfiniteTimeSpan
-        );
-        try
-        {
-            row = await rest.ReadRowAsync(_cancel.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException e) when (_isLate)
-        {
-            throw BrokenOff("no data arrived within the command's timeout.", "timeout", e);
-        }
-        catch (Exception e) when (e is IOException or HttpRequestException or System.Text.Json.JsonException or FormatException)
-        {
-            throw BrokenOff(e.Message, DistDbException.Unreachable, e);
-        }
-
-        if (row is null)
-        {
-            _result!.Rest = null;
-            rest.Dispose();
-        }
-
-        return row;
+        return await _result!.ReadOnAsync(_execution.Timeout, _cancel.Token).ConfigureAwait(false);
     }
-
-    private void EndLate()
-    {
-        _isLate = true;
-        Cancel(_cancel);
-    }
-
-    private DistDbException BrokenOff(string why, string code, Exception inner) =>
-        new(
-            string.Create(CultureInfo.InvariantCulture, $"The connection was lost after {_count} rows: {why} Run the query again."),
-            code,
-            isTransient: true,
-            DistDbOutcome.NotDone,
-            inner
-        );
 
     /// <summary>Links the caller's token to the whole command, because a partly read response cannot be continued.</summary>
     private CancellationTokenRegistration Join(CancellationToken cancellation)

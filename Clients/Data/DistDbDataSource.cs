@@ -13,22 +13,23 @@ public sealed class DistDbDataSource : DbDataSource
     /// <param name="connectionString">See <see cref="DistDbConnectionStringBuilder"/>.</param>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
     public DistDbDataSource(string connectionString)
-        : this(new(connectionString), null, null) { }
+        : this(connectionString, cluster: null) { }
 
-    /// <summary>Creates a data source that sends its requests with a handler, for example through a proxy.</summary>
+    /// <summary>Creates a data source that opens its own sockets with a handler, for example through a proxy.</summary>
     /// <param name="connectionString">See <see cref="DistDbConnectionStringBuilder"/>.</param>
-    /// <param name="handler">Sends the requests. The caller disposes it.</param>
+    /// <param name="handler">Sends the requests that open WebSockets, like a <see cref="SocketsHttpHandler"/>. The caller disposes it.</param>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
     public DistDbDataSource(string connectionString, HttpMessageHandler handler)
-        : this(new(connectionString), handler, null) { }
+        : this(connectionString, Cluster.Of(ParsedConnectionString.Of(connectionString), handler)) { }
 
-    internal DistDbDataSource(DistDbConnectionStringBuilder settings, HttpMessageHandler? handler, ILocalNode? local)
+    /// <param name="connectionString">See <see cref="DistDbConnectionStringBuilder"/>.</param>
+    /// <param name="cluster">Its own state; null for the one that the process shares.</param>
+    internal DistDbDataSource(string connectionString, Cluster? cluster)
     {
-        settings.Validate();
-        ConnectionString = settings.ConnectionString;
-        _cluster = handler is null ? null : Cluster.Of(settings, handler, local);
+        _isOffline = ParsedConnectionString.Of(connectionString).Offline;
+        ConnectionString = new DistDbConnectionStringBuilder(connectionString).ConnectionString;
+        _cluster = cluster;
         _outbox = new(this);
-        _isOffline = settings.Offline;
     }
 
     /// <inheritdoc/>
@@ -60,6 +61,7 @@ public sealed class DistDbDataSource : DbDataSource
     protected override void Dispose(bool disposing)
     {
         _outbox.StopWatching();
+        _cluster?.Network.Close();
         base.Dispose(disposing);
     }
 
@@ -67,6 +69,7 @@ public sealed class DistDbDataSource : DbDataSource
     protected override ValueTask DisposeAsyncCore()
     {
         _outbox.StopWatching();
+        _cluster?.Network.Close();
         return base.DisposeAsyncCore();
     }
 }

@@ -50,7 +50,7 @@ public sealed class DistDbException : DbException
     /// <summary>The idempotency key of the write; null for reads and transactions.</summary>
     public string? WriteId { get; internal init; }
 
-    /// <summary>The HTTP status of the response; 0 if there was none.</summary>
+    /// <summary>The HTTP status that belongs to the <see cref="Code"/>; 0 if no node responded.</summary>
     public int HttpStatus { get; internal init; }
 
     /// <summary>A sentence that completes the node's message, or null.</summary>
@@ -59,7 +59,7 @@ public sealed class DistDbException : DbException
     /// <summary>The connection's new counters; null if they are unchanged.</summary>
     internal SessionCounters? Counters { get; init; }
 
-    /// <summary>The path of a transaction that the request has begun on <see cref="Server"/>, and that is still open; or null.</summary>
+    /// <summary>The id of a transaction that the request has begun on <see cref="Server"/>, and that is still open; or null.</summary>
     internal string? OpenTransaction { get; init; }
 
     /// <summary>The failed command of a batch.</summary>

@@ -155,20 +155,22 @@ public sealed class DistDbOutbox
         var connection = await _source.OpenConnectionAsync(cancellation).ConfigureAwait(false);
         await using (connection.ConfigureAwait(false))
         {
-            var request = new ServerRequest($"{path}&database={Uri.EscapeDataString(connection.Database)}")
-            {
-                Body = isChange ? _ => ReadOnlyMemory<byte>.Empty : null,
-                MayWrite = isChange,
-                Timeout = DistDbConnection.ToTimeout(connection.DefaultTimeout),
-            };
-            return await connection.Cluster.SendAsync(request, ReadAsync, cancellation).ConfigureAwait(false);
-        }
+            var (cluster, method) = (connection.Cluster, isChange ? HttpMethod.Post : HttpMethod.Get);
+            path += $"&database={Uri.EscapeDataString(connection.Database)}";
+            var request = new ServerRequest(DistDbConnection.ToTimeout(connection.DefaultTimeout)) { MayWrite = isChange };
+            return await cluster.SendAsync(request, TryAsync, cancellation).ConfigureAwait(false);
 
-        async Task<T> ReadAsync(Uri server, HttpResponseMessage response, CancellationToken limit)
-        {
-            using (response)
+            async Task<T> TryAsync(Uri server, TimeSpan? left, CancellationToken limit)
             {
-                return read(await response.Content.ReadAsByteArrayAsync(limit).ConfigureAwait(false));
+                var body = await cluster.Http.SendAsync(server, method, path, limit).ConfigureAwait(false);
+                try
+                {
+                    return read(body);
+                }
+                catch (JsonException)
+                {
+                    throw NodeFailure.NotADistDbNode(server, status: 200, mayBeDone: true);
+                }
             }
         }
     }

@@ -1,3 +1,4 @@
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -218,98 +219,44 @@ internal sealed class Execution
         }
     }
 
+    /// <summary>
+    /// Sends one statement. Known writes must not be sent as <see cref="CallKind.Run"/>: then the node checks the statement against the
+    /// schema before the idempotency key, and an earlier attempt may already have changed the schema.
+    /// </summary>
     private async Task<StatementResult> QueryAsync(BoundStatement statement, bool streams, CancellationToken cancellation)
     {
         _session.Sql.Executed(statement);
-        var id = statement.IsKnownRead ? null : NewId();
-        var seen = Cluster.Index;
-        var (database, consistency, counters) = (_connection.Database, _connection.Consistency, _session.Counters);
-        var isOffline = _connection.IsOffline;
-        if (
-            id is null
-            && Cluster.Local is { } local
-            && await local
-                .TryQueryAsync(
-                    database,
-                    statement,
-                    counters,
-                    consistency == DistDbConsistency.Strong,
-                    isOffline,
-                    seen,
-                    _timeout,
-                    cancellation
-                )
-                .ConfigureAwait(false)
-                is var (result, index)
-        )
-        {
-            Cluster.RecordIndex(index);
-            return result;
-        }
-
-        var request = new ServerRequest("/query")
-        {
-            Body = timeoutMs => RequestJson.Query(statement, counters, database, id, consistency, seen, timeoutMs, isOffline),
-            MayWrite = id is not null,
-            MayRead = statement.MayRead,
-            Id = id,
-            Timeout = _timeout,
-        };
+        var kind =
+            statement.IsKnownRead ? CallKind.Query
+            : statement.MayRead ? CallKind.Run
+            : CallKind.Exec;
+        var call = NewCall(kind, [statement.ForCall()], _connection.Consistency == DistDbConsistency.Strong ? CallOptions.Strong : default);
         try
         {
-            return await SendAsync(request, (_, response, limit) => ReadAsync(response, seen, streams, limit), cancellation)
-                .ConfigureAwait(false);
+            var answer =
+                kind == CallKind.Query
+                    ? Cluster.SendAsync(call, _timeout, cancellation, streams)
+                    : SendWithIdAsync(call, streams, cancellation);
+            return (await answer.ConfigureAwait(false)).Results[0];
         }
-        catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && seen > 0)
+        catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && call.MinIndex > 0)
         {
-            await Cluster.CheckIndexAsync(database, cancellation).ConfigureAwait(false);
+            await Cluster.CheckIndexAsync(call.Database, cancellation).ConfigureAwait(false);
             throw;
-        }
-    }
-
-    private async Task<StatementResult> ReadAsync(HttpResponseMessage response, long seen, bool streams, CancellationToken cancellation)
-    {
-        var reader = new AnswerReader(response, await response.Content.ReadAsStreamAsync(cancellation).ConfigureAwait(false));
-        var isHandedOn = false;
-        try
-        {
-            var result = await reader.ReadResultAsync(streams, cancellation).ConfigureAwait(false);
-            isHandedOn = result.Rest is not null;
-            if (result.RowsAffected is not null)
-            {
-                RecordWrite(new([], reader.Index, reader.Counters, reader.IsTentative), seen);
-            }
-
-            return result;
-        }
-        finally
-        {
-            if (!isHandedOn)
-            {
-                reader.Dispose();
-            }
         }
     }
 
     private async Task<IReadOnlyList<StatementResult>> WriteAsync(IReadOnlyList<BoundStatement> statements, CancellationToken cancellation)
     {
-        var id = NewId();
-        var (database, seen, counters) = (_connection.Database, Cluster.Index, _session.Counters);
-        var (preamble, withoutForeignKeys) = (_session.Sql.Preamble, _session.Sql.WithoutForeignKeys);
-        statements = [.. preamble.Select(sql => new BoundStatement(sql, [])), .. statements];
-        var request = new ServerRequest("/query")
-        {
-            Body = timeoutMs =>
-                RequestJson.Transaction(statements, counters, database, id, timeoutMs, withoutForeignKeys, _connection.IsOffline),
-            MayWrite = true,
-            Id = id,
-            Timeout = _timeout,
-        };
+        var preamble = _session.Sql.Preamble;
+        var call = NewCall(
+            CallKind.Batch,
+            [.. preamble.Select(sql => new CallStatement(sql, [])), .. statements.Select(statement => statement.ForCall())],
+            _session.Sql.WithoutForeignKeys ? CallOptions.WithoutForeignKeys : default
+        );
         try
         {
-            var answer = await SendAsync(request, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
-            RecordWrite(answer, seen);
-            return [.. answer.Results.Skip(preamble.Count)];
+            return [.. (await SendWithIdAsync(call, streams: false, cancellation).ConfigureAwait(false)).Results.Skip(preamble.Count)];
         }
         catch (DistDbException e)
         {
@@ -318,33 +265,46 @@ internal sealed class Execution
         }
     }
 
-    private void RecordWrite(Answer answer, long seen)
-    {
-        if (!answer.IsTentative)
+    private Call NewCall(CallKind kind, CallStatement[] statements, CallOptions options) =>
+        new(kind, statements)
         {
-            Cluster.RecordLogEnd(answer.Index, seen);
-        }
+            Database = _connection.Database,
+            Options = options | (_connection.IsOffline ? CallOptions.Offline : default),
+            MinIndex = Cluster.Index,
+            Counters = _session.Counters,
+        };
 
-        _session.Record(answer.Counters);
-    }
-
-    /// <summary>Sends a request, and updates the connection's counters if it fails.</summary>
-    private async Task<T> SendAsync<T>(
-        ServerRequest request,
-        Func<Uri, HttpResponseMessage, CancellationToken, Task<T>> read,
-        CancellationToken cancellation
-    )
+    /// <summary>Sends a call that may write, and updates the connection's counters.</summary>
+    private async Task<Answer> SendWithIdAsync(Call call, bool streams, CancellationToken cancellation)
     {
+        var id = Cluster.Ids.Take();
+
+        // An offline write is still in progress after its answer, so it cannot be part of a session.
+        call = call with { Id = call.Has(CallOptions.Offline) ? Guid.CreateVersion7().ToString("N") : id.ToString() };
+        Answer answer;
         try
         {
-            return await Cluster.SendAsync(request, read, cancellation).ConfigureAwait(false);
+            answer = await Cluster.SendAsync(call, _timeout, cancellation, streams).ConfigureAwait(false);
         }
-        catch (Exception e) when (request.MayWrite && e is DistDbException or OperationCanceledException)
+        catch (DistDbException e)
         {
-            _session.Record(e is DistDbException failure ? failure.Counters : SessionCounters.Unknown);
+            Cluster.Ids.Release(id, e);
+            _session.Record(e.Counters);
             throw;
         }
-    }
+        catch (OperationCanceledException)
+        {
+            _session.Record(SessionCounters.Unknown);
+            throw;
+        }
 
-    private static string NewId() => Guid.NewGuid().ToString("N");
+        Cluster.Ids.Release(id);
+        _session.Record(answer.Counters);
+        if (answer is { IsTentative: false, Results: [{ RowsAffected: not null }, ..] })
+        {
+            Cluster.RecordLogEnd(answer.Index, call.MinIndex);
+        }
+
+        return answer;
+    }
 }

@@ -43,8 +43,6 @@ internal static class HttpClients
                 AllowAutoRedirect = false,
                 UseCookies = false,
                 ConnectTimeout = _connectTimeout,
-                // After this time, a large body is sent without the node's consent. The default of a second is too short for busy nodes.
-                Expect100ContinueTimeout = TimeSpan.FromSeconds(10),
                 // Resolve host names again from time to time, in case an address changes.
                 PooledConnectionLifetime = TimeSpan.FromMinutes(5),
                 SslOptions = new SslClientAuthenticationOptions

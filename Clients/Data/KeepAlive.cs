@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using DistDb.Data.Calls;
 
 namespace DistDb.Data;
 
@@ -17,17 +18,17 @@ internal sealed class KeepAlive : IDisposable
 
     private readonly Cluster _cluster;
     private readonly Uri _server;
-    private readonly string _path;
+    private readonly string _transaction;
     private readonly WeakReference<KeepAlive> _reference;
     private long _sentAt = TimeProvider.System.GetTimestamp();
     private Task _sending = Task.CompletedTask;
 
     /// <param name="cluster">Sends the requests.</param>
     /// <param name="server">The transaction's node.</param>
-    /// <param name="path">The transaction's path.</param>
-    public KeepAlive(Cluster cluster, Uri server, string path)
+    /// <param name="transaction">The transaction's id.</param>
+    public KeepAlive(Cluster cluster, Uri server, string transaction)
     {
-        (_cluster, _server, _path, _reference) = (cluster, server, path, new(this));
+        (_cluster, _server, _transaction, _reference) = (cluster, server, transaction, new(this));
         _all[_reference] = true;
         _added.Set();
     }
@@ -96,15 +97,10 @@ internal sealed class KeepAlive : IDisposable
 
     private async Task SendAsync()
     {
-        var request = new ServerRequest(_path)
-        {
-            Body = _ => RequestJson.KeepAlive,
-            MayWrite = false,
-            Timeout = _interval,
-        };
+        var call = new Call(CallKind.Continue, []) { Transaction = _transaction };
         try
         {
-            await _cluster.TryAsync(_server, request, left: null, AnswerReader.ReadAllAsync, CancellationToken.None).ConfigureAwait(false);
+            await _cluster.TryAsync(_server, call, CancellationToken.None).ConfigureAwait(false);
         }
         catch (Exception e) when (e is ObjectDisposedException or OperationCanceledException or NodeFailure { IsRetryable: false })
         {

@@ -1,6 +1,5 @@
-using System.Net;
 using System.Text.Json;
-using DistDb.Data.Core;
+using DistDb.Data.Calls;
 
 namespace DistDb.Data;
 
@@ -18,26 +17,20 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     /// <summary>The HTTP status; 0 if the node did not respond.</summary>
     public int Status { get; init; }
 
+    /// <summary>The node's response; null if there is none.</summary>
+    public CallError? Error { get; private init; }
+
     /// <summary>The master's address if the request must go to the master.</summary>
-    public Uri? Master { get; init; }
+    public Uri? Master => Uri.TryCreate(Error?.Master, UriKind.Absolute, out var master) ? master : null;
 
-    public TimeSpan RetryAfter { get; init; }
+    /// <summary>How long to wait before another attempt. Overload usually lasts for a moment.</summary>
+    public TimeSpan RetryAfter => Code == "overloaded" ? TimeSpan.FromSeconds(1) : TimeSpan.Zero;
 
-    public int SqliteCode { get; init; }
+    /// <inheritdoc cref="CallError.Statement"/>
+    public int? Statement => Error?.Statement;
 
-    public int? Statement { get; init; }
-
-    /// <summary>The connection's new counters; null if they are unchanged.</summary>
-    public SessionCounters? Counters { get; init; }
-
-    /// <summary>
-    /// The state of the transaction: <c>open</c>, <c>rolled_back</c>, <c>committed</c>, <c>unknown</c>; null if the request did not belong
-    /// to a transaction.
-    /// </summary>
-    public string? TransactionState { get; init; }
-
-    /// <summary>The path of the transaction that the request has begun, or null.</summary>
-    public string? TransactionPath { get; init; }
+    /// <inheritdoc cref="CallError.TransactionState"/>
+    public string? TransactionState => Error?.TransactionState;
 
     /// <summary>
     /// Whether the same request may succeed on another node or after a delay. The idempotency key ensures that it is executed only once.
@@ -53,7 +46,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
                 or "repairing";
 
     /// <summary>Whether the request has timed out while it waited, not in a statement (<c>SQLITE_INTERRUPT</c>).</summary>
-    public bool IsWaitOver => Code == "timeout" && SqliteCode != 9 && TransactionState != "open";
+    public bool IsWaitOver => Code == "timeout" && Error?.SqliteCode != 9 && TransactionState != "open";
 
     public static NodeFailure Unreachable(Uri server, string reason, bool mayBeDone, Exception? inner = null) =>
         new(
@@ -76,65 +69,53 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
             unreachable
         );
 
-    /// <param name="server">The node.</param>
-    /// <param name="response">The node's error response.</param>
-    /// <param name="body">The response body.</param>
-    public static NodeFailure Problem(Uri server, HttpResponseMessage response, ReadOnlyMemory<byte> body)
+    /// <summary>A node has responded with an error.</summary>
+    public static NodeFailure Of(Uri server, CallError error) =>
+        new(server, error.Code, error.Detail)
+        {
+            // After an internal error, it is unknown what had been executed.
+            MayHaveBeenExecuted = error.Code is "outcome_unknown" or "internal",
+            Status = error.Status,
+            Error = error,
+        };
+
+    /// <summary>A server has responded to an HTTP request with an error.</summary>
+    /// <param name="server">The server.</param>
+    /// <param name="response">The response.</param>
+    /// <param name="body">Its body.</param>
+    /// <param name="mayBeDone">Whether the request may have had an effect, if the response is that of a proxy.</param>
+    public static NodeFailure Problem(Uri server, HttpResponseMessage response, ReadOnlyMemory<byte> body, bool mayBeDone)
     {
         var status = (int)response.StatusCode;
         try
         {
             using var json = JsonDocument.Parse(body);
-            if (json.RootElement.ValueKind == JsonValueKind.Object && Text(json.RootElement, "code") is { } code)
+            if (json.RootElement.ValueKind == JsonValueKind.Object && Text(json.RootElement, "code") is { } code and not "not_found")
             {
-                return new(server, code, Text(json.RootElement, "detail") ?? Text(json.RootElement, "title") ?? code)
-                {
-                    // After an internal error, it is unknown what had been executed.
-                    MayHaveBeenExecuted = code is "outcome_unknown" or "internal",
-                    Status = status,
-                    Master =
-                        Text(json.RootElement, "master") is { } address && Uri.TryCreate(address, UriKind.Absolute, out var master)
-                            ? master
-                            : null,
-                    RetryAfter = response.Headers.RetryAfter?.Delta ?? TimeSpan.Zero,
-                    SqliteCode = Number(json.RootElement, "sqlite_code") ?? 0,
-                    Statement = Number(json.RootElement, "statement"),
-                    Counters = SessionCountersJson.Read(json.RootElement),
-                    TransactionState = Text(json.RootElement, "state"),
-                    TransactionPath = response.Headers.Location?.OriginalString,
-                };
+                return Of(server, new(code, status, Text(json.RootElement, "detail") ?? code));
             }
         }
         catch (JsonException)
         {
-            // Not JSON, so it comes from another server; see below.
+            // Not JSON, so it comes from another server.
         }
 
-        return response.StatusCode == HttpStatusCode.RequestEntityTooLarge
-            ? new(server, "too_large", "The request exceeds the size limit of a proxy. Nothing was done; send smaller requests.")
-            {
-                Status = status,
-            }
-            : NotADistDbNode(server, status);
+        return NotADistDbNode(server, status, mayBeDone);
     }
 
-    /// <summary>The server responded, but is not a DistDb node.</summary>
-    public static NodeFailure NotADistDbNode(Uri server, int status, Exception? inner = null) =>
+    /// <summary>The server responded, but is not a DistDb node, or one that does not know the request.</summary>
+    public static NodeFailure NotADistDbNode(Uri server, int status, bool mayBeDone) =>
         new(
             server,
             DistDbException.Unreachable,
-            $"{server.GetLeftPart(UriPartial.Authority)} did not respond like a DistDb node (HTTP {status}). "
-                + "Check the connection string's Servers.",
-            inner
+            $"{server.GetLeftPart(UriPartial.Authority)} did not respond like a DistDb node of version 0.4 or later (HTTP {status}). "
+                + "Check the connection string's Servers."
         )
         {
-            MayHaveBeenExecuted = true,
+            MayHaveBeenExecuted = mayBeDone,
             Status = status,
         };
 
     private static string? Text(JsonElement json, string name) =>
         json.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
-
-    private static int? Number(JsonElement json, string name) =>
-        json.TryGetProperty(name, out var value) && value.TryGetInt32(out var number) ? number : null;
 }

@@ -9,7 +9,15 @@ internal static class ParameterValue
     private const double UnixEpochJulianDay = 2440587.5;
 
     /// <exception cref="InvalidOperationException">SQLite cannot store values of this type.</exception>
-    public static SqlValue Of(DistDbParameter parameter)
+    public static SqlValue Of(DistDbParameter parameter) =>
+        TryConvert(parameter)
+        ?? throw new InvalidOperationException(
+            $"The parameter \"{parameter.ParameterName}\" is a {parameter.Value!.GetType()}, which "
+                + "is not supported. Use a number, a string, a byte array, a date or a time. Nothing was sent."
+        );
+
+    /// <summary>Like <see cref="Of"/>, but returns null if SQLite cannot store values of this type.</summary>
+    public static SqlValue? TryConvert(DistDbParameter parameter)
     {
         var type = parameter.ExplicitType;
         switch (parameter.Value)
@@ -65,10 +73,7 @@ internal static class ParameterValue
             case TimeSpan span:
                 return type == DistDbType.Real ? SqlValue.From(span.TotalDays) : Text(span.ToString("c"), parameter.SizeMax);
             default:
-                throw new InvalidOperationException(
-                    $"The parameter \"{parameter.ParameterName}\" is a {parameter.Value.GetType()}, which "
-                        + "is not supported. Use a number, a string, a byte array, a date or a time. Nothing was sent."
-                );
+                return null;
         }
     }
 

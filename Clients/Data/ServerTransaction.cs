@@ -1,4 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
+using DistDb.Data.Calls;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
@@ -26,8 +28,8 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
 
     private DistDbTransactionOptions _options = options;
 
-    // Its node and its path there; null until its first statement.
-    private (Uri Server, string Path)? _place;
+    // Its node and its id there; null until its first statement.
+    private (Uri Server, string Id)? _place;
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
     private DistDbException? _loss;
@@ -81,7 +83,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// <exception cref="DistDbException">The commit failed. Only after a violated foreign key does the transaction continue.</exception>
     public async Task CommitAsync(TimeSpan timeout, CancellationToken cancellation)
     {
-        if (_place is not var (server, path))
+        if (_place is not var (server, id))
         {
             return;
         }
@@ -89,7 +91,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
-            var counters = await new TransactionCommit(cluster, server, path, database, _mayHaveWritten, timeout)
+            var counters = await new TransactionCommit(cluster, server, id, database, _mayHaveWritten, timeout)
                 .RunAsync(session.Counters, cancellation)
                 .ConfigureAwait(false);
 
@@ -146,14 +148,18 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     }
 
     private async Task<Answer> ContinueAsync(
-        (Uri Server, string Path) place,
+        (Uri Server, string Id) place,
         IReadOnlyList<BoundStatement> statements,
         TimeSpan timeout,
         CancellationToken cancellation
     )
     {
-        var timeoutMs = timeout == Timeout.InfiniteTimeSpan ? int.MaxValue : (int)timeout.TotalMilliseconds;
-        var step = Step(place.Path, RequestJson.Steps(statements, session.Counters, timeoutMs), timeout);
+        var step = new Call(CallKind.Continue, [.. statements.Select(statement => statement.ForCall())])
+        {
+            Transaction = place.Id,
+            Counters = session.Counters,
+            TimeoutMs = Cluster.ToTimeoutMs(timeout == Timeout.InfiniteTimeSpan ? null : timeout),
+        };
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         if (timeout != Timeout.InfiniteTimeSpan)
         {
@@ -164,7 +170,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         {
             try
             {
-                return await TryAsync(place.Server, step, limit.Token).ConfigureAwait(false);
+                return await cluster.TryAsync(place.Server, step, limit.Token).ConfigureAwait(false);
             }
             catch (NodeFailure e) when (NeedsMaster(e))
             {
@@ -173,7 +179,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         }
         catch (NodeFailure e) when (e.Code != DistDbException.Unreachable)
         {
-            var failure = Cluster.Explain(step, e, mayBeDone: false);
+            var failure = Cluster.Explain(new(timeout), e, mayBeDone: false);
             if (e.TransactionState is not (null or "open") || e.Code is "no_such_transaction" or "internal")
             {
                 Lose(failure);
@@ -208,14 +214,14 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// Sends a request that changes the schema to the master, which forwards it to the transaction's node. The master's own address may not
     /// be reachable from here, so the other servers are tried too.
     /// </summary>
-    private async Task<Answer> SendToMasterAsync(NodeFailure refusal, ServerRequest step, CancellationToken cancellation)
+    private async Task<Answer> SendToMasterAsync(NodeFailure refusal, Call step, CancellationToken cancellation)
     {
         NodeFailure? unreachable = null;
         foreach (var server in cluster.FindMaster(refusal))
         {
             try
             {
-                return await TryAsync(server, step, cancellation).ConfigureAwait(false);
+                return await cluster.TryAsync(server, step, cancellation).ConfigureAwait(false);
             }
             catch (NodeFailure e) when (NeedsMaster(e) || e is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: false })
             {
@@ -229,30 +235,40 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     /// <summary>Whether a request was rejected without any effect, because only the master accepts its first statement.</summary>
     private static bool NeedsMaster(NodeFailure failure) => failure is { Code: "not_master", Statement: 0, TransactionState: "open" };
 
-    private Task<Answer> TryAsync(Uri server, ServerRequest request, CancellationToken cancellation) =>
-        cluster.TryAsync(server, request, left: null, AnswerReader.ReadAllAsync, cancellation);
-
     /// <summary>Begins the transaction with its first statements. If they change the schema, it begins at the master.</summary>
     private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
     {
         // The others read on the leader, which has all entries. So does a concurrent one, unless its token may only read.
-        var (minIndex, counters) = (_options.Mode == DistDbTransactionMode.Immediate ? 0 : cluster.Index, session.Counters);
-
-        // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
-        var request = new ServerRequest("/transactions")
+        var minIndex = _options.Mode == DistDbTransactionMode.Immediate ? 0 : cluster.Index;
+        var call = new Call(CallKind.Begin, [.. statements.Select(statement => statement.ForCall())])
         {
-            Body = timeoutMs => RequestJson.Begin(database, _options, minIndex, statements, counters, timeoutMs),
-            MayWrite = false,
-            WaitsForTurn = true,
-            Timeout = timeout,
+            Database = database,
+            Mode = _options.Mode switch
+            {
+                DistDbTransactionMode.ReadOnly => TransactionMode.ReadOnly,
+                DistDbTransactionMode.Deferred => TransactionMode.Deferred,
+                DistDbTransactionMode.Concurrent => TransactionMode.Concurrent,
+                _ => TransactionMode.Immediate,
+            },
+            Options =
+                (_options.ForeignKeys ? default : CallOptions.WithoutForeignKeys)
+                | (_options.Schema ? CallOptions.Schema : default)
+                | (_options is { LocksAtFirstWrite: true, Mode: DistDbTransactionMode.Deferred } ? CallOptions.LocksAtFirstWrite : default)
+                | (_options.IsStrong ? CallOptions.Strong : default),
+            DurationMs = _options.Duration is { } duration ? Cluster.ToTimeoutMs(duration) : 0,
+            MinIndex = minIndex,
+            Counters = session.Counters,
         };
         try
         {
-            return await cluster.SendAsync(request, ReadBeginAsync, cancellation).ConfigureAwait(false);
+            // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
+            var answer = await cluster.SendAsync(call, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
+            Opened(answer.Server!, answer.Transaction!);
+            return answer;
         }
-        catch (DistDbException e) when (e.OpenTransaction is { } path)
+        catch (DistDbException e) when (e.OpenTransaction is { } id)
         {
-            Opened(e.Server!, path);
+            Opened(e.Server!, id);
             throw;
         }
         catch (DistDbException e) when (e is { Code: "too_large" or "bad_request", Statement: null })
@@ -281,17 +297,10 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         }
     }
 
-    private Task<Answer> ReadBeginAsync(Uri node, HttpResponseMessage response, CancellationToken cancellation)
+    private void Opened(Uri server, string id)
     {
-        Opened(node, response.Headers.Location?.OriginalString ?? throw new FormatException("The response names no transaction."));
-        return AnswerReader.ReadAllAsync(node, response, cancellation);
-    }
-
-    private void Opened(Uri server, string path)
-    {
-        _place = (server, path);
-        _keepAlive?.Dispose();
-        _keepAlive = new(cluster, server, path);
+        _place = (server, id);
+        _keepAlive = new(cluster, server, id);
     }
 
     private void Lose(DistDbException reason)
@@ -303,7 +312,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     private async Task SendRollbackAsync(CancellationToken cancellation)
     {
         _keepAlive?.Dispose();
-        if (_place is not var (server, path))
+        if (_place is not var (server, id))
         {
             return;
         }
@@ -312,19 +321,11 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         limit.CancelAfter(_rollbackTimeout);
         try
         {
-            await TryAsync(server, Step(path, RequestJson.End("rollback"), _rollbackTimeout), limit.Token).ConfigureAwait(false);
+            await cluster.TryAsync(server, new(CallKind.Rollback, []) { Transaction = id }, limit.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {
             // If the rollback does not reach the node, the transaction expires there.
         }
     }
-
-    private static ServerRequest Step(string path, ReadOnlyMemory<byte> body, TimeSpan timeout) =>
-        new(path)
-        {
-            Body = _ => body,
-            MayWrite = true,
-            Timeout = timeout,
-        };
 }

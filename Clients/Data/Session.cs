@@ -9,7 +9,7 @@ namespace DistDb.Data;
 /// </summary>
 /// <param name="connection">Has the cluster and the database.</param>
 /// <param name="options">The connection string.</param>
-internal sealed class Session(DistDbConnection connection, DistDbConnectionStringBuilder options)
+internal sealed class Session(DistDbConnection connection, ParsedConnectionString options)
 {
     /// <summary>After this many conflicts in a row, the next transaction is immediate, so that retries cannot starve.</summary>
     private const int ConflictsMax = 3;

@@ -1,3 +1,4 @@
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -23,5 +24,60 @@ internal sealed class StatementResult
     public List<SqlValue[]> Rows { get; } = [];
 
     /// <summary>The source of further rows; null if all have been received.</summary>
-    public AnswerReader? Rest { get; set; }
+    public PendingCall? Rest { get; set; }
+
+    /// <summary>Receives all further rows into <see cref="Rows"/>.</summary>
+    /// <exception cref="NodeFailure">The query has failed, or the connection was lost.</exception>
+    public async Task ReadAllAsync(CancellationToken cancellation)
+    {
+        using var rest = Rest;
+        while (rest is not null && await rest.ReadRowAsync(cancellation).ConfigureAwait(false) is { } row)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            Rows.Add(row);
+        }
+
+        Rest = null;
+    }
+
+    /// <summary>Waits for the next row that is not in <see cref="Rows"/>; null at the end. A failure ends the query.</summary>
+    /// <param name="timeout">How long to wait for it.</param>
+    /// <param name="cancellation">Cancels the query.</param>
+    /// <exception cref="DistDbException">The query has failed, or the connection was lost.</exception>
+    public async ValueTask<SqlValue[]?> ReadOnAsync(TimeSpan timeout, CancellationToken cancellation)
+    {
+        if (Rest is not { } rest)
+        {
+            return null;
+        }
+
+        SqlValue[]? row = null;
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(timeout);
+        try
+        {
+            cancellation.ThrowIfCancellationRequested();
+            row = await rest.ReadRowAsync(limit.Token).ConfigureAwait(false);
+            Rest = row is null ? null : rest;
+            return row;
+        }
+        catch (OperationCanceledException e) when (!cancellation.IsCancellationRequested)
+        {
+            throw BrokenOff("No data arrived within the command's timeout.", "timeout", e);
+        }
+        catch (NodeFailure e)
+        {
+            throw e.Error is null ? BrokenOff(e.Message, e.Code, e) : Cluster.Explain(new(timeout), e, mayBeDone: false);
+        }
+        finally
+        {
+            if (row is null)
+            {
+                rest.Dispose();
+            }
+        }
+    }
+
+    private static DistDbException BrokenOff(string why, string code, Exception inner) =>
+        new($"The result is incomplete: {why} Run the query again.", code, isTransient: true, DistDbOutcome.NotDone, inner);
 }

@@ -1,3 +1,4 @@
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -9,15 +10,22 @@ namespace DistDb.Data;
 /// </summary>
 /// <param name="cluster">The nodes.</param>
 /// <param name="server">The transaction's node.</param>
-/// <param name="path">The transaction's path.</param>
+/// <param name="transaction">The transaction's id.</param>
 /// <param name="database">The transaction's database.</param>
 /// <param name="mayHaveWritten">False if the transaction has only read.</param>
 /// <param name="timeout">Time limit for the commit, and for each request that determines its result.</param>
-internal sealed class TransactionCommit(Cluster cluster, Uri server, string path, string database, bool mayHaveWritten, TimeSpan timeout)
+internal sealed class TransactionCommit(
+    Cluster cluster,
+    Uri server,
+    string transaction,
+    string database,
+    bool mayHaveWritten,
+    TimeSpan timeout
+)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
-    private readonly string _id = Guid.NewGuid().ToString("N");
+    private readonly NumberedId _id = cluster.Ids.Take();
     private SessionCounters? _committedCounters;
 
     /// <param name="counters">The connection's counters.</param>
@@ -25,6 +33,21 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     /// <returns>The counters after the commit; null if its response was lost.</returns>
     /// <exception cref="DistDbException">The transaction was not committed, or the outcome is unknown.</exception>
     public async Task<SessionCounters?> RunAsync(SessionCounters counters, CancellationToken cancellation)
+    {
+        try
+        {
+            var committed = await CommitAsync(counters, cancellation).ConfigureAwait(false);
+            cluster.Ids.Release(_id);
+            return committed;
+        }
+        catch (DistDbException e)
+        {
+            cluster.Ids.Release(_id, e);
+            throw;
+        }
+    }
+
+    private async Task<SessionCounters?> CommitAsync(SessionCounters counters, CancellationToken cancellation)
     {
         if (await SendAsync(counters, cancellation).ConfigureAwait(false) is not { } failure)
         {
@@ -50,7 +73,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
             )
             {
                 Server = server,
-                WriteId = _id,
+                WriteId = _id.ToString(),
             };
         }
 
@@ -62,11 +85,11 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     /// <exception cref="DistDbException">The transaction was not committed.</exception>
     private async Task<Exception?> SendAsync(SessionCounters counters, CancellationToken cancellation)
     {
-        var commit = new ServerRequest(path)
+        var commit = new Call(CallKind.Commit, [])
         {
-            Body = _ => RequestJson.End("commit", _id, counters),
-            MayWrite = true,
-            Timeout = timeout,
+            Transaction = transaction,
+            Id = _id.ToString(),
+            Counters = counters,
         };
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
@@ -77,10 +100,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
             {
                 try
                 {
-                    var answer = await cluster
-                        .TryAsync(server, commit, left: null, AnswerReader.ReadAllAsync, limit.Token)
-                        .ConfigureAwait(false);
-                    _committedCounters = answer.Counters;
+                    _committedCounters = (await cluster.TryAsync(server, commit, limit.Token).ConfigureAwait(false)).Counters;
                     return null;
                 }
                 catch (NodeFailure e) when (mayBeDone || e.Code == "no_such_transaction")
@@ -101,7 +121,7 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
                 {
                     if (e.TransactionState == "rolled_back" || !(e.IsRetryable || e is { TransactionState: "open", Code: "timeout" }))
                     {
-                        throw Cluster.Explain(commit, e, mayBeDone: false);
+                        throw Cluster.Explain(new(timeout), e, mayBeDone: false);
                     }
                 }
 
@@ -117,17 +137,10 @@ internal sealed class TransactionCommit(Cluster cluster, Uri server, string path
     /// <summary>Sends a write without changes that has the commit's key, to any node.</summary>
     private async Task<bool> WasCommittedAsync(CancellationToken cancellation)
     {
-        var write = new ServerRequest("/query")
-        {
-            Body = timeoutMs => RequestJson.Transaction([BoundStatement.Nothing], counters: null, database, _id, timeoutMs),
-            MayWrite = true,
-            Id = _id,
-            WaitsForTurn = true,
-            Timeout = timeout,
-        };
+        var write = new Call(CallKind.Batch, [BoundStatement.Nothing.ForCall()]) { Database = database, Id = _id.ToString() };
         try
         {
-            await cluster.SendAsync(write, AnswerReader.ReadAllAsync, cancellation).ConfigureAwait(false);
+            await cluster.SendAsync(write, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
             return false;
         }
         catch (DistDbException e) when (e.Code == "id_reused")

@@ -15,23 +15,19 @@ internal static class BackupDownload
             throw new IOException($"The file {path} already exists. No backup was made; delete the file, or choose another name.");
         }
 
-        var request = new ServerRequest($"/backup/{Uri.EscapeDataString(database)}")
-        {
-            MayWrite = false,
-            Timeout = Timeout.InfiniteTimeSpan,
-        };
+        var request = new ServerRequest(Timeout.InfiniteTimeSpan);
         var draft = $"{path}.{Guid.NewGuid():n}.draft";
         var file = PrivateFiles.OpenWrite(draft, FileMode.CreateNew, options: FileOptions.Asynchronous);
         try
         {
             await using (file.ConfigureAwait(false))
             {
-                using var message = new HttpRequestMessage(HttpMethod.Get, new Uri(node, request.Path));
+                using var message = new HttpRequestMessage(HttpMethod.Get, new Uri(node, $"/backup/{Uri.EscapeDataString(database)}"));
                 using var response = await sender.SendAsync(message, cancellation).ConfigureAwait(false);
                 if (!response.IsSuccessStatusCode)
                 {
                     var problem = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-                    throw Cluster.Explain(request, NodeFailure.Problem(node, response, problem), mayBeDone: false);
+                    throw Cluster.Explain(request, NodeFailure.Problem(node, response, problem, mayBeDone: false), mayBeDone: false);
                 }
 
                 // Unlike CopyToAsync of the content, this does not report errors of the file as those of the request.

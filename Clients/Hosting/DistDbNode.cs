@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using DistDb.Data;
 using DistDb.Node;
+using DistDb.Node.Api.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Commands;
@@ -39,6 +40,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     private Task _shutdown = Task.CompletedTask;
     private volatile HttpMessageInvoker? _invoker;
     private volatile HttpMessageInvoker? _network;
+    private volatile CallEndpoint? _endpoint;
 
     /// <summary>Creates the node. It is started with the application, or by an earlier connection, such as that of a migration.</summary>
     /// <param name="options">The settings.</param>
@@ -62,6 +64,12 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     /// <summary>The node; null before its start, and from the moment when it stops or fails: its data is no longer current then.</summary>
     internal ClusterNode? Running =>
         _lifetime is { ApplicationStopping.IsCancellationRequested: false } && Cluster is { HasFailed: false } node ? node : null;
+
+    /// <summary>Executes the application's calls; null unless the node is <see cref="Running"/>.</summary>
+    internal CallEndpoint? Endpoint => Running is null ? null : _endpoint;
+
+    /// <summary>Cancelled when the node begins to stop.</summary>
+    internal CancellationToken Stopping => _lifetime?.ApplicationStopping ?? default;
 
     private ClusterNode? Cluster { get; set; }
 
@@ -143,7 +151,14 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
             settings.Offline = true;
         }
 
-        return new(settings, new Sender(this), new LocalNode(this));
+        var cluster = Data.Cluster.Of(ParsedConnectionString.Of(settings.ConnectionString), new Sender(this));
+        cluster.Transport = new LocalTransport(this, cluster.Current, cluster.Network);
+        cluster.StartLocalNode = async cancellation =>
+        {
+            await OpenAsync(cancellation).ConfigureAwait(false);
+            return SqliteLibrary.Bundled.Version;
+        };
+        return new(settings.ConnectionString, cluster);
     }
 
     /// <summary>
@@ -272,6 +287,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
                 SslOptions = settings.Tls.Trust.CreateClientOptions(),
             }
         );
+        _endpoint = _app.Services.GetRequiredService<CallEndpoint>();
         _invoker = new(InProcessListener.CreateHandler(_ => new(listener.Connect())));
     }
 

@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 

@@ -315,12 +315,7 @@ internal static class LogCommandCodec
         }
         else
         {
-            var positional = statement.Parameters.Positional!;
-            writer.WriteUnsigned((ulong)positional.Count);
-            foreach (var value in positional)
-            {
-                writer.WriteValue(value);
-            }
+            writer.WriteValues(statement.Parameters.Positional!);
         }
     }
 
@@ -688,17 +683,7 @@ internal static class LogCommandCodec
                 _ = reader.ReadRaw(reader.ReadCount());
             }
 
-            // Other values allocate nothing.
-            var ahead = reader;
-            if ((SqlValueKind)ahead.ReadByte() is SqlValueKind.Text or SqlValueKind.Blob)
-            {
-                _ = reader.ReadByte();
-                _ = reader.ReadRaw(reader.ReadCount());
-            }
-            else
-            {
-                _ = ReadValue(ref reader);
-            }
+            _ = reader.ReadRawValue(out _, out _);
         }
 
         return StatementParameters.None;
@@ -710,13 +695,7 @@ internal static class LogCommandCodec
         switch (form)
         {
             case FormPositional:
-                var positional = new SqlValue[count];
-                for (var i = 0; i < count; i++)
-                {
-                    positional[i] = reader.ReadValue();
-                }
-
-                return count == 0 ? StatementParameters.None : StatementParameters.FromPositional(positional);
+                return count == 0 ? StatementParameters.None : StatementParameters.FromPositional(PackedValues.Read(ref reader, count));
             case FormNamed:
                 var named = new KeyValuePair<string, SqlValue>[count];
                 for (var i = 0; i < count; i++)

@@ -42,8 +42,14 @@ internal static class WriteSize
     /// <summary>The size of a column's name and type, in bytes.</summary>
     public static long OfColumn(string name, string? type) => (long)ValueOverhead + name.Length + (type?.Length ?? 0);
 
-    private static long Of(IEnumerable<SqlValue> values)
+    /// <summary>The size of some values, in bytes.</summary>
+    public static long Of(IEnumerable<SqlValue> values)
     {
+        if (values is PackedValues packed)
+        {
+            return ((long)ValueOverhead * packed.Count) + packed.ContentLength;
+        }
+
         long bytes = 0;
         foreach (var value in values)
         {

@@ -1,6 +1,5 @@
 using System.Threading.Channels;
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 
 namespace DistDb.Node.Transport;
 

@@ -1,7 +1,6 @@
 using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;

@@ -1,7 +1,6 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 
 namespace DistDb.Node.Transport;
 

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 
 namespace DistDb.Node.Transport;
 

@@ -80,6 +80,17 @@ internal sealed class ClusterConnection : IDisposable
         ];
     }
 
+    /// <summary>Creates the state for connections of the ADO.NET provider, which begin at the current node.</summary>
+    /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
+    public Data.Cluster CreateProviderCluster(TimeSpan retryTime) =>
+        new([.. Nodes.Prepend(Current).DistinctBy(node => node.Authority)], token: null, Client.Http)
+        {
+            RetryTimeMax = retryTime,
+
+            // The tool has contacted a node already, and does not need the version.
+            ServerVersion = "",
+        };
+
     /// <summary>Normalizes a node's address, because users write localhost and nodes report 127.0.0.1.</summary>
     private static string PlaceOf(Uri node) => node.IsLoopback ? $"localhost:{node.Port}" : node.Authority;
 

@@ -33,7 +33,10 @@ internal sealed class ShellSession : IAsyncDisposable
         (Cluster, Settings, Output, Errors, _isInteractive) = (cluster, settings, output, notes, isInteractive);
         (_notes, _isTerminal) = (ToolConsole.Create(notes), ToolConsole.Create(output).Profile.Out.IsTerminal);
         var options = new DistDbConnectionStringBuilder { CommandTimeout = (int)Timeout.TotalSeconds };
-        _connection = new(options.ConnectionString, BeginAtCurrentNode()) { Session = { TransactionDuration = Timeout } };
+        _connection = new(options.ConnectionString, Cluster.CreateProviderCluster(_retryTime))
+        {
+            Session = { TransactionDuration = Timeout },
+        };
         _connection.Open();
     }
 
@@ -225,15 +228,6 @@ internal sealed class ShellSession : IAsyncDisposable
     private static string Count(long count, string what) =>
         string.Create(CultureInfo.InvariantCulture, $"{count:N0} {what}{(count == 1 ? "" : "s")}");
 
-    private Cluster BeginAtCurrentNode() =>
-        new([.. Cluster.Nodes.Prepend(Cluster.Current).DistinctBy(node => node.Authority)], token: null, Cluster.Client.Http)
-        {
-            RetryTimeMax = _retryTime,
-
-            // The shell has contacted a node already, and does not need the version.
-            ServerVersion = "",
-        };
-
     private async Task<T> ReadAsync<T>(
         string sql,
         string[] parameters,
@@ -244,7 +238,7 @@ internal sealed class ShellSession : IAsyncDisposable
         if (_connection.Cluster.Current != Cluster.Current)
         {
             // A shell command has chosen another node.
-            _connection.MoveTo(BeginAtCurrentNode());
+            _connection.MoveTo(Cluster.CreateProviderCluster(_retryTime));
         }
 
         await using var command = _connection.CreateCommand();

@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 

@@ -1,7 +1,7 @@
 # Sourced by other scripts: finds required programs, and installs their Debian packages.
 
 # What the tests in tests/Full and the native build run, as arguments for "need".
-full_test_programs=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base gcc=build-essential)
+full_test_programs=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base nginx=nginx-light gcc=build-essential)
 
 has() { # program...
   local program
@@ -29,8 +29,8 @@ need() { # program=debian-package...
     "${as_root[@]}" apt-get update -qq || true
     if "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; then
       # The tests need only the programs of these packages, but they also start servers.
-      for server in prometheus postgresql; do
-        [[ " ${missing[*]} " != *" $server "* || ! -d /run/systemd/system ]] || "${as_root[@]}" systemctl disable --now "$server"
+      for server in prometheus postgresql nginx-light; do
+        [[ " ${missing[*]} " != *" $server "* || ! -d /run/systemd/system ]] || "${as_root[@]}" systemctl disable --now "${server%-light}"
       done
       return 0
     fi

@@ -29,22 +29,4 @@ internal static class SessionCountersJson
 
         json.WriteEndObject();
     }
-
-    /// <summary>Reads the field of a node's response; null if it has none.</summary>
-    public static SessionCounters? Read(JsonElement response)
-    {
-        return response.TryGetProperty(Name, out var counters) ? new(Number("last_insert_rowid"), Number("changes")) : null;
-
-        long? Number(string name) =>
-            counters.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.Number ? value.GetInt64() : null;
-    }
-
-    /// <summary>Adds a number of the field, for a response that is read token by token.</summary>
-    public static SessionCounters With(SessionCounters counters, string name, long value) =>
-        name switch
-        {
-            "last_insert_rowid" => counters with { LastInsertRowid = value },
-            "changes" => counters with { Changes = value },
-            _ => counters,
-        };
 }

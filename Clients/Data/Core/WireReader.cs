@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace DistDb.Data.Core;
@@ -9,19 +10,16 @@ namespace DistDb.Data.Core;
 /// </summary>
 internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 {
-    private ReadOnlySpan<byte> _rest = bytes;
+    private readonly ReadOnlySpan<byte> _bytes = bytes;
+    private int _position;
 
     /// <summary>True when all bytes were read.</summary>
-    public readonly bool AtEnd => _rest.IsEmpty;
+    public readonly bool AtEnd => BytesLeft == 0;
 
     /// <summary>The number of unread bytes.</summary>
-    public readonly int BytesLeft => _rest.Length;
+    public readonly int BytesLeft => _bytes.Length - _position;
 
-    public byte ReadByte()
-    {
-        var value = Take(1)[0];
-        return value;
-    }
+    public byte ReadByte() => Take(1)[0];
 
     public bool ReadBool() =>
         ReadByte() switch
@@ -59,9 +57,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     public int ReadCount()
     {
         var count = ReadUnsigned();
-        return count <= (ulong)_rest.Length
-            ? (int)count
-            : throw new InvalidDataException($"The count {count} exceeds the remaining {_rest.Length} bytes.");
+        return count <= (ulong)BytesLeft ? (int)count : throw TooFew(count, BytesLeft);
     }
 
     public int ReadInt32()
@@ -101,8 +97,37 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
             SqlValueKind.Real => SqlValue.From(BitConverter.UInt64BitsToDouble(ReadFixed64())),
             SqlValueKind.Text => SqlValue.From(ReadText()),
             SqlValueKind.Blob => SqlValue.From(ReadBytes()),
-            var kind => throw new InvalidDataException($"Unknown value kind {kind}."),
+            var kind => throw Unknown(kind),
         };
+
+    /// <summary>Reads a known number of values.</summary>
+    public SqlValue[] ReadValues(int count)
+    {
+        var values = new SqlValue[count];
+        for (var i = 0; i < values.Length; i++)
+        {
+            values[i] = ReadValue();
+        }
+
+        return values;
+    }
+
+    /// <summary>Reads a value without copying it.</summary>
+    /// <param name="kind">Its kind.</param>
+    /// <param name="number">An integer, or the bits of a real; otherwise 0.</param>
+    /// <returns>The bytes of a text or a blob; otherwise none.</returns>
+    public ReadOnlySpan<byte> ReadRawValue(out SqlValueKind kind, out long number)
+    {
+        kind = (SqlValueKind)ReadByte();
+        number = kind switch
+        {
+            SqlValueKind.Integer => ReadSigned(),
+            SqlValueKind.Real => (long)ReadFixed64(),
+            SqlValueKind.Null or SqlValueKind.Text or SqlValueKind.Blob => 0,
+            _ => throw Unknown(kind),
+        };
+        return kind is SqlValueKind.Text or SqlValueKind.Blob ? Take(ReadCount()) : [];
+    }
 
     /// <summary>Reads a value of <see cref="WireWriter.WriteCounters"/>.</summary>
     public SessionCounters ReadCounters()
@@ -114,15 +139,16 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     /// <summary>Reads a fixed number of bytes without a length prefix.</summary>
     public ReadOnlySpan<byte> ReadRaw(int count) => Take(count);
 
+    // A method that formats a message is not inlined, and these run for each value.
+    private static InvalidDataException TooFew(ulong count, int left) => new($"{count} bytes are required, but only {left} remain.");
+
+    private static InvalidDataException Unknown(SqlValueKind kind) => new($"Unknown value kind {kind}.");
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ReadOnlySpan<byte> Take(int count)
     {
-        if (count > _rest.Length)
-        {
-            throw new InvalidDataException($"{count} bytes are required, but only {_rest.Length} remain.");
-        }
-
-        var taken = _rest[..count];
-        _rest = _rest[count..];
+        var taken = count <= BytesLeft ? _bytes.Slice(_position, count) : throw TooFew((ulong)count, BytesLeft);
+        _position += count;
         return taken;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace DistDb.Data.Core;
@@ -129,7 +130,23 @@ internal sealed class WireWriter
                 WriteBytes(value.Blob);
                 break;
             default:
-                throw new ArgumentException($"No layout for {value.Kind}.", nameof(value));
+                throw new ArgumentException("The value has an unknown kind.", nameof(value));
+        }
+    }
+
+    /// <summary>Writes the number of values, followed by the values.</summary>
+    public void WriteValues(IReadOnlyList<SqlValue> values)
+    {
+        WriteUnsigned((ulong)values.Count);
+        if (values is PackedValues packed)
+        {
+            WriteRaw(packed.Bytes);
+            return;
+        }
+
+        for (var i = 0; i < values.Count; i++)
+        {
+            WriteValue(values[i]);
         }
     }
 
@@ -159,16 +176,21 @@ internal sealed class WireWriter
     public void Overwrite(int start, ReadOnlySpan<byte> value) => value.CopyTo(_bytes.AsSpan(start, BytesWritten - start));
 
     /// <summary>Returns space for at least <paramref name="count"/> more bytes.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private Span<byte> Reserve(int count)
     {
         if (_bytes.Length - BytesWritten < count)
         {
-            var needed = (long)BytesWritten + count;
-            var doubled = 2L * _bytes.Length;
-            var wanted = Math.Max(needed + (needed / 8), doubled <= DoubledBytesMax ? doubled : 0);
-            Array.Resize(ref _bytes, (int)Math.Max(needed, Math.Min(Array.MaxLength, wanted)));
+            Grow((long)BytesWritten + count);
         }
 
         return _bytes.AsSpan(BytesWritten);
+    }
+
+    private void Grow(long needed)
+    {
+        var doubled = 2L * _bytes.Length;
+        var wanted = Math.Max(needed + (needed / 8), doubled <= DoubledBytesMax ? doubled : 0);
+        Array.Resize(ref _bytes, (int)Math.Max(needed, Math.Min(Array.MaxLength, wanted)));
     }
 }

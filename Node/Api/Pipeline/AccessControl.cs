@@ -128,12 +128,15 @@ internal sealed class AccessControl(
 
     /// <inheritdoc cref="Explain(Failure, string?, Failure?)"/>
     public static Failure Explain(HttpContext context, Failure verdict) =>
-        verdict.Code == FailureCode.Unauthorized && context.Features.Get<ClientAccess>() is { Token: null }
-            ? Explain(
-                verdict,
-                BearerToken.Of(context.Request),
-                context.RequestServices.GetRequiredService<AccessControl>().Authorize(context.Request, TokenRole.Read).Refusal
-            )
+        verdict.Code == FailureCode.Unauthorized && context.Features.Get<ClientAccess>() is { } access
+            ? context.RequestServices.GetRequiredService<AccessControl>().Explain(verdict, access, BearerToken.Of(context.Request))
+            : verdict;
+
+    /// <inheritdoc cref="Explain(Failure, string?, Failure?)"/>
+    /// <param name="access">The permissions with which this node has accepted the request.</param>
+    public Failure Explain(Failure verdict, ClientAccess access, string? shown) =>
+        verdict.Code == FailureCode.Unauthorized && access.Token is null
+            ? Explain(verdict, shown, Authorize(shown, TokenRole.Read).Refusal)
             : verdict;
 
     /// <summary>Middleware. All routes come after it.</summary>
@@ -194,10 +197,15 @@ internal sealed class AccessControl(
 
     /// <summary>Authorizes a client with the current tokens.</summary>
     /// <returns>The client's access, or why it is rejected.</returns>
-    public (ClientAccess? Access, Failure? Refusal) Authorize(HttpRequest request, TokenRole needed)
+    public (ClientAccess? Access, Failure? Refusal) Authorize(HttpRequest request, TokenRole needed) =>
+        Authorize(BearerToken.Of(request), needed);
+
+    /// <inheritdoc cref="Authorize(HttpRequest, TokenRole)"/>
+    /// <param name="shown">The client's token, or null.</param>
+    public (ClientAccess? Access, Failure? Refusal) Authorize(string? shown, TokenRole needed)
     {
         var tokens = node.Tokens;
-        return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, BearerToken.Of(request), needed, node.Now);
+        return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, shown, needed, node.Now);
     }
 
     private static async Task WatchAsync(HttpContext context, RequestWatch watch, RequestDelegate next)

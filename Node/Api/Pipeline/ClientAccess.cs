@@ -39,7 +39,7 @@ internal sealed record ClientAccess(StoredToken? Token)
     public IReadOnlyList<string> Databases => Token?.Databases ?? [];
 
     /// <summary>Ends the request with its token; null if it needs none in any case.</summary>
-    public RequestWatch? Watch { get; init; }
+    public IRequestWatch? Watch { get; init; }
 
     /// <summary>The permissions for an authorized request.</summary>
     /// <exception cref="InvalidOperationException">The request was not authorized.</exception>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 
@@ -10,6 +11,7 @@ namespace DistDb.Node.Api.Pipeline;
 /// close</c>, until the active ones are closed. This wraps the transport, because ASP.NET Core closes listeners and connections only
 /// together.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and connections may use it late.")]
 internal sealed class ClientConnections(IConnectionListenerFactory transport) : IConnectionListenerFactory
 {
     /// <summary>A connection that was idle for this long will probably not be used at the moment when it is closed.</summary>
@@ -20,7 +22,10 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
 
     private readonly ConcurrentBag<IConnectionListener> _listeners = [];
     private readonly ConcurrentDictionary<string, long> _usedAtMs = [];
-    private volatile bool _isClosing;
+    private readonly CancellationTokenSource _closing = new();
+
+    /// <summary>Cancelled when new connections are refused. Then WebSockets must ask their clients to close them.</summary>
+    public CancellationToken Closing => _closing.Token;
 
     public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
@@ -45,7 +50,7 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
     /// <summary>Request middleware that tracks active connections.</summary>
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
-        if (_isClosing)
+        if (_closing.IsCancellationRequested)
         {
             context.Response.Headers.Connection = "close";
         }
@@ -63,7 +68,7 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
             await listener.UnbindAsync().ConfigureAwait(false);
         }
 
-        _isClosing = true;
+        await _closing.CancelAsync().ConfigureAwait(false);
         var beganAtMs = Environment.TickCount64;
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
         while (_usedAtMs.Values.Any(at => at > beganAtMs - InUseMs) && Environment.TickCount64 - beganAtMs < _timeout.TotalMilliseconds)

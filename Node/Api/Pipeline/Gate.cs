@@ -17,11 +17,12 @@ internal sealed class Gate(int countMax, string refusal)
 
     /// <summary>Counts a request until the result is disposed.</summary>
     /// <exception cref="RequestRejectedException">The maximum or the client's share is reached.</exception>
-    public Slot Enter(HttpContext context)
-    {
-        var share = ClientAccess.Of(context).Share;
-        return _limit.TryTake(share) ? new(_limit, share) : throw new RequestRejectedException(FailureCode.Overloaded, refusal);
-    }
+    public Slot Enter(HttpContext context) => Enter(ClientAccess.Of(context).Share);
+
+    /// <inheritdoc cref="Enter(HttpContext)"/>
+    /// <param name="share">See <see cref="SharedLimit.ShareOf"/>.</param>
+    public Slot Enter(string? share) =>
+        _limit.TryTake(share) ? new(_limit, share) : throw new RequestRejectedException(FailureCode.Overloaded, refusal);
 
     /// <summary>A counted request. Dispose it exactly once.</summary>
     public readonly struct Slot(SharedLimit limit, string? share) : IDisposable

@@ -8,6 +8,9 @@ namespace DistDb.Node.Api.Pipeline;
 /// <summary>Converts errors to HTTP responses: RFC 9457 problem details with a stable <c>code</c>.</summary>
 internal static class Problem
 {
+    /// <summary>What a client is told about an unexpected exception.</summary>
+    public const string InternalDetail = "Internal error; see the node's log. If this was a write, it may or may not have been executed.";
+
     /// <summary>The code, the status and the title of each error.</summary>
     public static (string Code, int Status, string Title) Of(FailureCode code) =>
         code switch
@@ -81,15 +84,16 @@ internal static class Problem
             ? []
             : [new(SessionCountersJson.Name, JsonSerializer.SerializeToElement(counters, ApiJsonContext.Default.SessionCounters))];
 
+    /// <summary>The error if a request exceeds a limit, which the caller names.</summary>
+    public static Failure BodyTooLarge(string limit) =>
+        new(FailureCode.TooLarge, $"The request body exceeds the limit of {limit}. Nothing was done; send smaller requests.");
+
     /// <summary>The error if a request's body could not be read.</summary>
     /// <param name="limit">The name of the limit, for bodies that are too large.</param>
     public static Failure BodyUnreadable(BadHttpRequestException exception, string limit) =>
         exception.StatusCode switch
         {
-            StatusCodes.Status413PayloadTooLarge => new(
-                FailureCode.TooLarge,
-                $"The request body exceeds the limit of {limit}. Nothing was done; send smaller requests."
-            ),
+            StatusCodes.Status413PayloadTooLarge => BodyTooLarge(limit),
             StatusCodes.Status408RequestTimeout => new(
                 FailureCode.Timeout,
                 "The request body arrived too slowly. Nothing was done; send it again."
@@ -128,7 +132,7 @@ internal static class Problem
                 "This address does not support the HTTP method. See POST /query, GET /status and GET /cluster; "
                     + "GET /openapi/v1.json lists all endpoints."
             ),
-            >= 500 => ("internal", "Internal error; see the node's log. If this was a write, it may or may not have been executed."),
+            >= 500 => ("internal", InternalDetail),
             _ => ("bad_request", "The web server rejected the request."),
         };
         problem.Type = TypeOf(code);

@@ -18,6 +18,10 @@ internal static class RequestBody
 
     private static readonly SearchValues<byte> _structure = SearchValues.Create(",[{\""u8);
 
+    /// <summary>The error if a body is incomplete at the node's time limit.</summary>
+    public static Failure TimedOut { get; } =
+        new(FailureCode.Timeout, "The request body did not arrive within the time limit of this node (--timeout). Nothing was done.");
+
     /// <summary>Reads a whole body.</summary>
     /// <param name="memory">The request's memory reservation.</param>
     /// <exception cref="RequestRejectedException">The time is over, it has too many values, or memory is short.</exception>
@@ -84,10 +88,7 @@ internal static class RequestBody
         }
         catch (OperationCanceledException) when (!context.RequestAborted.IsCancellationRequested)
         {
-            throw new RequestRejectedException(
-                FailureCode.Timeout,
-                "The request body did not arrive within the time limit of this node (--timeout). Nothing was done."
-            );
+            throw new RequestRejectedException(TimedOut);
         }
         finally
         {
@@ -108,7 +109,9 @@ internal static class RequestBody
     /// <summary>Parses a body.</summary>
     public delegate T Parser<T>(ReadOnlySpan<byte> body);
 
-    private static void ReserveValues(MemoryReservation memory, long valueCount, long textBytes)
+    /// <summary>Reserves the memory for the parsed values of a body, in addition to that for its bytes.</summary>
+    /// <exception cref="RequestRejectedException">It has too many values, or memory is short.</exception>
+    public static void ReserveValues(MemoryReservation memory, long valueCount, long textBytes)
     {
         // Less than a token's share, so that each valid body can be accepted.
         var bytesMax = memory.BytesMax * 3 / 8;
@@ -116,7 +119,7 @@ internal static class RequestBody
         {
             throw new RequestRejectedException(
                 FailureCode.TooLarge,
-                $"The request body has about {valueCount} JSON values, and this node accepts {bytesMax / ValueBytes} (--request-memory). "
+                $"The request body has about {valueCount} values, and this node accepts {bytesMax / ValueBytes} (--request-memory). "
                     + "Nothing was done; send fewer in each request, or send a long list as one text in JSON."
             );
         }

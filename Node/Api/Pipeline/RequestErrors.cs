@@ -7,6 +7,9 @@ namespace DistDb.Node.Api.Pipeline;
 /// <summary>Middleware that converts the expected exceptions of all endpoints to error responses.</summary>
 internal static partial class RequestErrors
 {
+    /// <summary>How errors name the limit for the size of requests.</summary>
+    public const string BodyLimit = "this node (--max-body)";
+
     /// <summary>Writes an error response. An endpoint sets it as a feature of the request if its errors are not problem details.</summary>
     public delegate Task Writer(HttpContext context, Failure failure);
 
@@ -18,17 +21,9 @@ internal static partial class RequestErrors
             await next(context).ConfigureAwait(false);
             return;
         }
-        catch (RequestRejectedException e)
+        catch (Exception e) when (FailureOf(e) is { } expected && (expected.Code != FailureCode.DiskFull || !context.Response.HasStarted))
         {
-            failure = e.Failure;
-        }
-        catch (BadHttpRequestException e)
-        {
-            failure = Problem.BodyUnreadable(e, "this node (--max-body)");
-        }
-        catch (Exception e) when (DiskFullException.Find(e) is { } refusal && !context.Response.HasStarted)
-        {
-            failure = SqliteErrors.DiskFull(refusal);
+            failure = expected;
         }
         catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
         {
@@ -43,6 +38,15 @@ internal static partial class RequestErrors
 
         await AnswerAsync(context, failure).ConfigureAwait(false);
     }
+
+    /// <summary>The error for the client; null if the exception is not expected.</summary>
+    public static Failure? FailureOf(Exception exception) =>
+        exception switch
+        {
+            RequestRejectedException rejected => rejected.Failure,
+            BadHttpRequestException bad => Problem.BodyUnreadable(bad, BodyLimit),
+            _ => DiskFullException.Find(exception) is { } refusal ? SqliteErrors.DiskFull(refusal) : null,
+        };
 
     /// <summary>Writes an error response in the format of the request's endpoint.</summary>
     public static Task AnswerAsync(HttpContext context, Failure failure) =>

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using DistDb.Data.Calls;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Raft;
@@ -13,6 +14,9 @@ namespace DistDb.Node.Api.Pipeline;
 /// </summary>
 internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId node, ILogger<RequestMetrics> logger)
 {
+    /// <summary>The limit of W3C Trace Context. A span outlives its call, so it must not keep a text of any size.</summary>
+    private const int TraceStateLengthMax = 512;
+
     /// <summary>Routes that are polled by machines, or whose responses do not end.</summary>
     private static readonly HashSet<string> _untraced =
     [
@@ -21,6 +25,7 @@ internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId
         "/health/ready",
         "/metrics",
         "/events",
+        Frame.Path,
         "/cluster/samples",
     ];
 
@@ -44,13 +49,36 @@ internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId
                     : response.StatusCode;
             var command = context.Features.Get<CommandSchema>()?.Name ?? "";
             EndSpan(span, command, code);
-            instruments.RequestAnswered(route, command, _codes[code], response.ContentType == EventsEndpoint.ContentType ? null : started);
+            var isEndless = response.ContentType == EventsEndpoint.ContentType || code == StatusCodes.Status101SwitchingProtocols;
+            instruments.RequestAnswered(route, command, _codes[code], isEndless ? null : started);
             if (logger.IsEnabled(LogLevel.Debug))
             {
                 // Escaped as received, so that clients cannot forge log lines.
                 var (path, ms) = (context.Request.Path.ToUriComponent(), Stopwatch.GetElapsedTime(started).TotalMilliseconds);
                 LogAnswered(context.Request.Method, path, code, ms);
             }
+        }
+    }
+
+    /// <summary>Starts the span of a call of the provider; null if nothing is traced.</summary>
+    public Activity? StartCall(string? traceParent, string? traceState) =>
+        NodeTracing
+            .StartRequest("CALL", Frame.Path, traceParent, traceState?.Length <= TraceStateLengthMax ? traceState : null)
+            ?.SetTag("http.route", Frame.Path)
+            .SetTag("distdb.node", node.Value);
+
+    /// <summary>Reports a call like a request.</summary>
+    /// <param name="command">The name of its kind.</param>
+    /// <param name="code">The HTTP status that its outcome would have.</param>
+    /// <param name="started">The timestamp of its beginning.</param>
+    public void EndCall(Activity? span, string command, int code, long started)
+    {
+        EndSpan(span, command, code);
+        instruments.RequestAnswered(Frame.Path, command, _codes[code], started);
+        if (logger.IsEnabled(LogLevel.Debug))
+        {
+            var ms = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
+            LogAnswered("CALL", command, code, ms);
         }
     }
 

@@ -18,6 +18,7 @@ namespace DistDb.Node.Api.Pipeline;
 internal sealed class RequestWatch(HttpContext context, Caller caller, Authority authority)
     : PipeWriter,
         IHttpResponseBodyFeature,
+        IRequestWatch,
         Authority.IWatched
 {
     private const string EventStream = "text/event-stream";
@@ -90,8 +91,6 @@ internal sealed class RequestWatch(HttpContext context, Caller caller, Authority
         return null;
     }
 
-    /// <summary>Checks the token for the last time, and lets the request run to its end.</summary>
-    /// <exception cref="OperationCanceledException">The token has ended.</exception>
     public void Release()
     {
         Check();

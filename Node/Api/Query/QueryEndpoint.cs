@@ -5,10 +5,8 @@ using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Reads;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Query;
@@ -19,8 +17,7 @@ namespace DistDb.Node.Api.Query;
 /// </summary>
 internal sealed class QueryEndpoint(
     ClusterNode node,
-    ReadService reads,
-    WriteService writes,
+    QueryService queries,
     SchemaGate schema,
     Gates gates,
     MemoryBudget budget,
@@ -28,8 +25,6 @@ internal sealed class QueryEndpoint(
     QueuedWrites queued
 )
 {
-    private const string OfflineAdvice = "With \"offline\": true, a node keeps changes of rows in its outbox until it reaches a majority.";
-
     public static void Map(IEndpointRouteBuilder routes)
     {
         // Not a parameter of the handlers, which would need a service scope for each request. Not now, because it opens the node's files.
@@ -88,151 +83,18 @@ internal sealed class QueryEndpoint(
         await ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp()).ConfigureAwait(false);
     }
 
-    private Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
+    private async Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         context.Features.Set(CommandSchema.Of(request.Command));
-        if (request.Statements is [var first, ..])
-        {
-            request = request with
+        await (
+            await queries.RunAsync(request, ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false) switch
             {
-                Statements = [first with { Counters = request.Counters ?? SessionCounters.Unknown }, .. request.Statements.Skip(1)],
-            };
-        }
-
-        // Only SQLite can tell whether the statement is a write. Then its role is checked on the leader, or below.
-        var access = ClientAccess.Of(context);
-        if (request.Operation is not null)
-        {
-            access.Require(TokenRole.Admin, "Creating and dropping databases");
-        }
-        else
-        {
-            access.Require(request.Database);
-        }
-
-        return request.IsQuery && request.Operation is null
-            ? QueryAsync(context, request, memory, started)
-            : WriteAsync(context, request, memory, started);
-    }
-
-    private async Task QueryAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
-    {
-        var limits = new ReadLimits(node.TimeoutOf(request.Timeout, ClientAccess.Of(context).Token))
-        {
-            RowsMax = request.RowsMax,
-            Caller = ClientAccess.Of(context).Caller,
-            Memory = memory,
-        };
-        var read = await reads
-            .QueryAsync(
-                request.Database.Value,
-                request.Statements[0],
-                new(request.IsStrong, new(request.MinIndex), request.StalenessMax) { IsTentative = request.IsTentative },
-                limits,
-                context.RequestAborted
-            )
-            .ConfigureAwait(false);
-
-        if (read is QueryResult.NotDone { Failure: var refusal } && WriteSyntax.MaySucceedOnLeader(request.Statements[0].Sql, refusal))
-        {
-            read = new QueryResult.NotARead(IsSchema: false, ReturnsRows: new SqlTokens(request.Statements[0].Sql).SkipPast("RETURNING"));
-        }
-
-        switch (read)
-        {
-            case QueryResult.Done { Index: var index, Rows: var all }:
-                RecordRead(context, request);
-                await rows.SendAsync(context, index, all, rest: null, started, limits.Time).ConfigureAwait(false);
-                break;
-            case QueryResult.Begun { Rest: var stopped } when stopped.Stopped.IsCancellationRequested:
-                using (stopped)
-                {
-                    // Before the first byte, the response can still have an error status.
-                    var last = await stopped.NextAsync().ConfigureAwait(false);
-                    await FailAsync(context, request, last.Failure!).ConfigureAwait(false);
-                }
-
-                break;
-            case QueryResult.Begun { Index: var index, First: var first, Rest: var rest }:
-                RecordRead(context, request);
-                await rows.SendAsync(context, index, first, rest, started, limits.Time).ConfigureAwait(false);
-                break;
-            case QueryResult.NotARead { ReturnsRows: false } when request.Command == CommandKind.Query:
-                throw NotAQuery();
-            case QueryResult.NotARead when request.RowsMax is not null:
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    "\"max_rows\" is valid only for statements that read; this one writes. Nothing was done; omit it."
-                );
-            case QueryResult.NotARead { IsSchema: true } when !schema.IsOpenTo(ClientAccess.Of(context).Client):
-                ClientAccess.Of(context).Require(TokenRole.Schema, "Changing the schema");
-                await FailAsync(context, request, schema.Refusal()).ConfigureAwait(false);
-                break;
-            case QueryResult.NotARead:
-                await WriteAsync(context, request, memory, started).ConfigureAwait(false);
-                break;
-            case QueryResult.NotDone { Failure: var failure }:
-                await FailAsync(context, request, failure).ConfigureAwait(false);
-                break;
-            case var result:
-                throw new UnreachableException(result.GetType().Name);
-        }
-    }
-
-    /// <summary>The error if <c>query</c> is used for a write.</summary>
-    internal static RequestRejectedException NotAQuery() =>
-        new(
-            FailureCode.BadRequest,
-            "The statement changes data or the schema, and returns no rows. Nothing was changed; send it with command \"exec\"."
-        );
-
-    private async Task WriteAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
-    {
-        var access = ClientAccess.Of(context);
-
-        // Every transaction goes through the leader and the log, even if it only reads.
-        access.Require(TokenRole.Write, "Writing");
-        var write = new WriteCommand
-        {
-            Database = request.Database.Value,
-            Statements = request.Statements,
-            IsTransaction = request.IsTransaction,
-            WithoutForeignKeys = request.WithoutForeignKeys,
-            IdempotencyKey = request.Id,
-            Operation = request.Operation,
-            Caller = access.BeginChange(),
-        };
-        var timeout = node.TimeoutOf(request.Timeout, access.Token);
-        if (request.IsQueued)
-        {
-            // Its client is answered now, so it belongs to the database that has the name now.
-            var creation = node.Authority.CreationOf(write.Target ?? DatabaseName.Main.Value);
-            var pending = writes.QueueAsync(write with { AsOf = creation }, timeout);
-            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, pending, creation, write.TokenId);
-            if (write.Operation is not null)
-            {
-                // It is in another lane than the later writes to its database, so only this keeps their order.
-                await added.Result.WaitAsync(context.RequestAborted).ConfigureAwait(false);
+                QueryOutcome.Read(var index, var first, var rest, var limit) => rows.SendAsync(context, index, first, rest, started, limit),
+                QueryOutcome.Ended(var result) => AnswerAsync(context, request, result, started),
+                QueryOutcome.Queued(var write) => AnswerAsync(context, write),
+                var outcome => throw new UnreachableException(outcome.GetType().Name),
             }
-
-            await AnswerAsync(context, added).ConfigureAwait(false);
-            return;
-        }
-
-        var result = await (
-            request.IsOffline && write.Operation is null
-                ? node.Offline.Writer.WriteAsync(write, timeout, memory)
-                : writes.WriteAsync(write, timeout, memory, context.RequestAborted)
         ).ConfigureAwait(false);
-        if (
-            result is WriteResult.NotDone { Failure: { Code: FailureCode.NoQuorum } failure }
-            && request is { IsOffline: false, Operation: null }
-        )
-        {
-            result = new WriteResult.NotDone(failure with { Detail = $"{failure.Detail} {OfflineAdvice}" });
-        }
-
-        await AnswerAsync(context, request, result, started).ConfigureAwait(false);
     }
 
     /// <summary>Sends the result of a write, or 202 if it is not known yet.</summary>
@@ -266,19 +128,6 @@ internal sealed class QueryEndpoint(
             WriteResult.NotDone { Failure: var failure } => FailAsync(context, request, failure),
             _ => throw new UnreachableException(result.GetType().Name),
         };
-
-    private void RecordRead(HttpContext context, QueryRequest request)
-    {
-        if (node.RecordsReads)
-        {
-            node.RecordRead(
-                ClientAccess.Of(context).Client,
-                ClientAccess.Of(context).TokenName,
-                request.Database.Value,
-                request.Statements[0].Sql
-            );
-        }
-    }
 
     private static ValueTask WriteResultsAsync(
         JsonOutput output,
@@ -353,9 +202,7 @@ internal sealed class QueryEndpoint(
             case FailureCode.Unauthorized:
                 return RequestErrors.AnswerAsync(context, failure);
             case FailureCode.NotMaster:
-                return Problem
-                    .ToResult(schema.Refusal() with { StatementIndex = failure.StatementIndex }, [new("master", schema.MasterAddress)])
-                    .ExecuteAsync(context);
+                return Problem.ToResult(schema.Explain(failure), [new("master", schema.MasterAddress)]).ExecuteAsync(context);
             case FailureCode.OutcomeUnknown:
                 return Problem.ToResult(failure, [new("id", request.Id)]).ExecuteAsync(context);
             default:

@@ -69,14 +69,17 @@ internal sealed class RequestFields(CommandKind kind)
     /// <summary><c>all</c>: confirms that a missing condition is intended.</summary>
     public bool IsForAll { get; set; }
 
+    /// <summary>Returns an idempotency key or null as it is.</summary>
+    /// <exception cref="RequestRejectedException">It is empty or too long.</exception>
+    public static string? RequireValidId(string? id) =>
+        id is { Length: 0 or > WriteCommand.IdempotencyKeyLengthMax }
+            ? throw StrictJson.Bad($"\"id\" must have 1 to {WriteCommand.IdempotencyKeyLengthMax} characters.")
+            : id;
+
     /// <exception cref="RequestRejectedException">A field is missing, or the combination is invalid.</exception>
     public QueryRequest ToRequest()
     {
-        if (Id is { Length: 0 or > WriteCommand.IdempotencyKeyLengthMax })
-        {
-            throw StrictJson.Bad($"\"id\" must have 1 to {WriteCommand.IdempotencyKeyLengthMax} characters.");
-        }
-
+        _ = RequireValidId(Id);
         if (Consistency is not (null or "local" or "strong" or "tentative"))
         {
             throw StrictJson.Bad($"Unknown consistency \"{Consistency}\"; use \"local\", \"strong\" or \"tentative\".");
@@ -157,7 +160,7 @@ internal sealed class RequestFields(CommandKind kind)
         var operation = DatabaseStatement.Parse(sql);
         if (operation is not null && Kind == CommandKind.Query)
         {
-            throw QueryEndpoint.NotAQuery();
+            throw QueryService.NotAQuery();
         }
 
         if (operation is not null && !ForeignKeys)

@@ -1,10 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
+using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Tls;
 using Microsoft.Net.Http.Headers;
+using Answer = DistDb.Data.Calls.Answer;
 
 namespace DistDb.Node.Api.Sessions;
 
@@ -16,6 +19,9 @@ namespace DistDb.Node.Api.Sessions;
 /// <param name="tls">Provides the trusted certificates.</param>
 internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDisposable
 {
+    /// <summary>The answer to a forwarded call arrives before its memory is reserved. Most are those of schema changes, without rows.</summary>
+    private const int AnswerBytesMax = 1 << 20;
+
     /// <summary>Request headers to send to the owner.</summary>
     private static readonly string[] _forwarded = [HeaderNames.Authorization, TransactionEndpoints.ViaHeader, Hrana.HranaRequest.KeyHeader];
 
@@ -91,6 +97,28 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
         }
 
         return null;
+    }
+
+    /// <summary>Forwards a call to another node. That is rare, and needs the client's token, so it has a connection of its own.</summary>
+    /// <param name="token">The client's token as sent, or null.</param>
+    /// <exception cref="NodeFailure">The node did not respond, responded with an error, or with more than 1 MiB. Only in the last case is
+    /// the inner exception an <see cref="InvalidDataException"/>.</exception>
+    public async Task<Answer> ForwardAsync(Call call, NodeId owner, string? token, CancellationToken cancellation)
+    {
+        if (node.AddressOf(owner) is not { Length: > 0 } address)
+        {
+            throw new NodeFailure(new(node.AddressOf(node.Id)), DistDbException.Unreachable, "that is no longer a member of the cluster.");
+        }
+
+        var network = new NetworkTransport(new(_http.Current, token), new(ConnectionLimits.FailoverSilence, AnswerBytesMax));
+        try
+        {
+            return await network.CallAsync(new(address), call, cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            network.Close();
+        }
     }
 
     public void Dispose() => _http.Dispose();

@@ -28,7 +28,7 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
     private static readonly TimeSpan _endKept = TimeSpan.FromMinutes(5);
 
     private readonly ConcurrentDictionary<Guid, HranaStream> _streams = [];
-    private readonly ConcurrentDictionary<Guid, HttpTransaction> _transactions = [];
+    private readonly ConcurrentDictionary<Guid, KeptTransaction> _transactions = [];
 
     /// <summary>The characters of stored texts in all streams.</summary>
     public SharedLimit StoredChars { get; } = new(storedCharsMax);
@@ -64,9 +64,9 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
         return null;
     }
 
-    public void Keep(HttpTransaction transaction) => _transactions[transaction.Id] = transaction;
+    public void Keep(KeptTransaction transaction) => _transactions[transaction.Id] = transaction;
 
-    public HttpTransaction? Find(Guid id) => _transactions.GetValueOrDefault(id);
+    public KeptTransaction? Find(Guid id) => _transactions.GetValueOrDefault(id);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -125,7 +125,7 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
     }
 
     /// <summary>Adds to each transaction the weight of itself and those before it.</summary>
-    private static IEnumerable<(HttpTransaction Transaction, long Weight)> Accumulate(IEnumerable<HttpTransaction> transactions)
+    private static IEnumerable<(KeptTransaction Transaction, long Weight)> Accumulate(IEnumerable<KeptTransaction> transactions)
     {
         const int ErrorLengthPerWeight = 512;
         long weight = 0;

@@ -45,4 +45,7 @@ internal sealed record BeginTransactionRequest
 
     /// <summary>The minimum log index that its reads must see; zero for any.</summary>
     public long MinIndex { get; init; }
+
+    /// <summary>The <see cref="ModeName"/> of a mode.</summary>
+    public static string NameOf(TransactionMode mode) => Array.Find(_modes, m => m.Mode == mode).Name;
 }

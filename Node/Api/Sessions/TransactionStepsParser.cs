@@ -113,14 +113,11 @@ internal static class TransactionStepsParser
                 "The body must contain \"statements\", \"commit\": true, \"rollback\": true or \"keep_alive\": true."
             ),
             (_, not true, _) when id is not null => throw StrictJson.Bad("\"id\" is valid only with \"commit\": true."),
-            _ when id is { Length: 0 or > WriteCommand.IdempotencyKeyLengthMax } => throw StrictJson.Bad(
-                $"\"id\" must have 1 to {WriteCommand.IdempotencyKeyLengthMax} characters."
-            ),
             _ => new(
                 statements ?? [],
                 commit is true,
                 rollback is true,
-                id,
+                RequestFields.RequireValidId(id),
                 counters,
                 timeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null
             )

@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Changes;
 

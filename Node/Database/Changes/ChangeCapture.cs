@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Changes;

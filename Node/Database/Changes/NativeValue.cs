@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Changes;
@@ -7,7 +6,7 @@ namespace DistDb.Node.Database.Changes;
 /// <summary>Writes SQLite's values (sqlite3_value) without copying them first.</summary>
 internal static unsafe class NativeValue
 {
-    /// <summary>Writes a value in the format of <see cref="LogCommandCodec.ReadValue"/>.</summary>
+    /// <summary>Writes a value in the format of <see cref="WireReader.ReadValue"/>.</summary>
     public static void WriteValue(this WireWriter writer, Sqlite3 sqlite, nint value)
     {
         switch (sqlite.sqlite3_value_type(value))

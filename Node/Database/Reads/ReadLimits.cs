@@ -23,9 +23,6 @@ internal sealed record ReadLimits
     /// <summary>See <see cref="WriteCommand.AsOf"/>; null for the database that has the name when the query begins.</summary>
     public long? AsOf { get; init; }
 
-    /// <summary>Whether the caller sends the query again if it fails or its rows are streamed. Only that attempt is counted then.</summary>
-    public bool IsTrial { get; init; }
-
     /// <summary>The memory reservation for buffered rows, whose share also applies to threads; null for none.</summary>
     public MemoryReservation? Memory { get; init; }
 }

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Platform;
@@ -12,6 +13,9 @@ internal sealed class RowCursor : IDisposable
 {
     /// <summary>Bytes of rows in a batch: large enough that the overhead per batch does not matter.</summary>
     private const int BatchBytes = 64 * 1024;
+
+    /// <summary>Packed rows have about a quarter of the bytes that they count for. The query's first rows have reserved this much.</summary>
+    private const int PackedBatchBytes = 4 * BatchBytes;
 
     private readonly DatabaseReader _reader;
     private readonly PreparedStatement _statement;
@@ -59,15 +63,20 @@ internal sealed class RowCursor : IDisposable
     }
 
     /// <summary>Reads the next rows on the calling thread.</summary>
+    /// <param name="packed">Receives their values instead of the batch, or null. After a failure, its content is incomplete.</param>
     /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public RowBatch Next()
+    public RowBatch Next(WireWriter? packed = null)
     {
         ObjectDisposedException.ThrowIf(_giveBack is null, this);
         var isLast = false;
-        var failure = Stopped.IsCancellationRequested ? StopFailure() : _reader.Fetch(_statement, _rows, BatchBytes, out isLast);
+        _rows.Packed = packed;
+        var failure = Stopped.IsCancellationRequested
+            ? StopFailure()
+            : _reader.Fetch(_statement, _rows, packed is null ? BatchBytes : PackedBatchBytes, out isLast);
+        var packedCount = packed is null ? 0 : _rows.Count;
         return failure is null
-            ? new(_rows.Take(), isLast)
+            ? new(_rows.Take(), isLast) { PackedCount = packedCount }
             : new([], IsLast: true, failure.Code == FailureCode.Timeout ? StopFailure() : failure);
     }
 

@@ -32,6 +32,11 @@ internal static unsafe class ParameterBinder
             );
         }
 
+        if (values is PackedValues packed)
+        {
+            return BindPacked(connection, statement.Handle, packed.Bytes);
+        }
+
         for (var i = 0; i < values.Count; i++)
         {
             if (BindValue(connection, statement.Handle, i + 1, values[i]) is { } failure)
@@ -41,6 +46,25 @@ internal static unsafe class ParameterBinder
         }
 
         return null;
+    }
+
+    private static Failure? BindPacked(Connection connection, nint statement, ReadOnlySpan<byte> values)
+    {
+        var (sqlite, code) = (connection.Sqlite, Sqlite3.Ok);
+        var reader = new WireReader(values);
+        for (var position = 1; code == Sqlite3.Ok && !reader.AtEnd; position++)
+        {
+            var content = reader.ReadRawValue(out var kind, out var number);
+            code = kind switch
+            {
+                SqlValueKind.Integer => sqlite.sqlite3_bind_int64(statement, position, number),
+                SqlValueKind.Real => sqlite.sqlite3_bind_double(statement, position, BitConverter.Int64BitsToDouble(number)),
+                SqlValueKind.Text or SqlValueKind.Blob => BindBytes(sqlite, statement, position, kind, content),
+                _ => sqlite.sqlite3_bind_null(statement, position),
+            };
+        }
+
+        return FailureOf(connection, code);
     }
 
     private static Failure? BindNamed(Connection connection, PreparedStatement statement, IReadOnlyDictionary<string, SqlValue> values)
@@ -88,9 +112,14 @@ internal static unsafe class ParameterBinder
             SqlValueKind.Integer => sqlite.sqlite3_bind_int64(statement, position, value.Integer),
             SqlValueKind.Real => sqlite.sqlite3_bind_double(statement, position, value.Real),
             SqlValueKind.Text => BindText(sqlite, statement, position, value.Text),
-            SqlValueKind.Blob => BindBlob(sqlite, statement, position, value.Blob),
+            SqlValueKind.Blob => BindBytes(sqlite, statement, position, SqlValueKind.Blob, value.Blob),
             _ => throw new ArgumentException($"No binding for {value.Kind}.", nameof(value)),
         };
+        return FailureOf(connection, code);
+    }
+
+    private static Failure? FailureOf(Connection connection, int code)
+    {
         if (code == Sqlite3.Ok)
         {
             return null;
@@ -102,21 +131,14 @@ internal static unsafe class ParameterBinder
 
     private static int BindText(Sqlite3 sqlite, nint statement, int position, string text)
     {
-        // One byte more than needed, so that even an empty text has an address: SQLite treats a null pointer as NULL. The maximum size of a
-        // text is three times what most texts need.
-        var bytesMax = (text.Length <= StackBytes ? Encoding.UTF8.GetMaxByteCount(text.Length) : Encoding.UTF8.GetByteCount(text)) + 1;
+        // The maximum size of a text is three times what most texts need.
+        var bytesMax = text.Length <= StackBytes ? Encoding.UTF8.GetMaxByteCount(text.Length) : Encoding.UTF8.GetByteCount(text);
         byte[]? rented = null;
         var buffer =
             bytesMax <= StackBytes ? stackalloc byte[StackBytes]
             : bytesMax > PooledBytesMax ? GC.AllocateUninitializedArray<byte>(bytesMax)
             : rented = ArrayPool<byte>.Shared.Rent(bytesMax);
-        var length = Encoding.UTF8.GetBytes(text, buffer);
-        int code;
-        fixed (byte* bytes = buffer)
-        {
-            code = sqlite.sqlite3_bind_text64(statement, position, bytes, (ulong)length, Sqlite3.Transient, Sqlite3.EncodingUtf8);
-        }
-
+        var code = BindBytes(sqlite, statement, position, SqlValueKind.Text, buffer[..Encoding.UTF8.GetBytes(text, buffer)]);
         if (rented is not null)
         {
             ArrayPool<byte>.Shared.Return(rented);
@@ -125,12 +147,14 @@ internal static unsafe class ParameterBinder
         return code;
     }
 
-    private static int BindBlob(Sqlite3 sqlite, nint statement, int position, byte[] blob)
+    private static int BindBytes(Sqlite3 sqlite, nint statement, int position, SqlValueKind kind, ReadOnlySpan<byte> content)
     {
-        byte none = 0;
-        fixed (byte* bytes = blob)
+        // Even an empty value needs an address, because SQLite treats a null pointer as NULL.
+        fixed (byte* bytes = content.IsEmpty ? "\0"u8 : content)
         {
-            return sqlite.sqlite3_bind_blob64(statement, position, blob.Length == 0 ? &none : bytes, (ulong)blob.Length, Sqlite3.Transient);
+            return kind == SqlValueKind.Text
+                ? sqlite.sqlite3_bind_text64(statement, position, bytes, (ulong)content.Length, Sqlite3.Transient, Sqlite3.EncodingUtf8)
+                : sqlite.sqlite3_bind_blob64(statement, position, bytes, (ulong)content.Length, Sqlite3.Transient);
         }
     }
 }

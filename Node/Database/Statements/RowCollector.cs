@@ -46,7 +46,13 @@ internal sealed unsafe class RowCollector
     public bool LacksMemory { get; private set; }
 
     /// <summary>The number of buffered rows.</summary>
-    public int Count => _rows.Count;
+    public int Count { get; private set; }
+
+    /// <summary>
+    /// Receives the values of further rows, in the format of <see cref="WireWriter.WriteValue"/>; null to keep them here. For a client that
+    /// gets bytes, creating objects first would cost more than SQLite's own work.
+    /// </summary>
+    public WireWriter? Packed { get; set; }
 
     /// <summary>The memory for the buffered rows, in bytes.</summary>
     public long Bytes { get; private set; }
@@ -59,19 +65,25 @@ internal sealed unsafe class RowCollector
     /// <returns>Its memory in bytes.</returns>
     public long Add(long bytesMax)
     {
-        var row = new SqlValue[_columns.Length];
+        var row = Packed is null ? new SqlValue[_columns.Length] : null;
         long bytes = 0;
-        for (var i = 0; i < row.Length && bytes <= bytesMax; i++)
+        for (var i = 0; i < _columns.Length && bytes <= bytesMax; i++)
         {
-            row[i] = Value(_statement.Sqlite, _statement.Handle, i, ref bytes);
-            if (_types[i] is null && row[i].Kind != SqlValueKind.Null)
+            var value = Value(_statement.Sqlite, _statement.Handle, i, ref bytes);
+            row?[i] = value;
+            if (_types[i] is null && value.Kind != SqlValueKind.Null)
             {
-                _types[i] = StorageClass(row[i].Kind);
+                _types[i] = StorageClass(value.Kind);
             }
         }
 
-        _rows.Add(row);
-        bytes += ValueBytes * row.Length;
+        if (row is not null)
+        {
+            _rows.Add(row);
+        }
+
+        Count++;
+        bytes += ValueBytes * _columns.Length;
         Reserve(bytes);
         LastBytes = bytes;
         Bytes += bytes;
@@ -145,7 +157,7 @@ internal sealed unsafe class RowCollector
     {
         var rows = _rows;
         _rows = [];
-        Bytes = 0;
+        (Bytes, Count) = (0, 0);
         return rows;
     }
 
@@ -179,32 +191,40 @@ internal sealed unsafe class RowCollector
         return !LacksMemory;
     }
 
+    /// <returns>The value; NULL if it is a text or a blob for <see cref="Packed"/>.</returns>
     private SqlValue Value(Sqlite3 sqlite, nint statement, int column, ref long bytes)
     {
-        switch (sqlite.sqlite3_column_type(statement, column))
+        var type = sqlite.sqlite3_column_type(statement, column);
+        if (type is not (Sqlite3.TypeText or Sqlite3.TypeBlob))
         {
-            case Sqlite3.TypeInteger:
-                return SqlValue.From(sqlite.sqlite3_column_int64(statement, column));
-            case Sqlite3.TypeReal:
-                return SqlValue.From(sqlite.sqlite3_column_double(statement, column));
-            case Sqlite3.TypeText:
-                // Request the text before its length, which may otherwise be that of another encoding.
-                var text = sqlite.sqlite3_column_text(statement, column);
-                var textBytes = sqlite.sqlite3_column_bytes(statement, column);
-                bytes += textBytes;
-                return textBytes <= UnreservedBytesMax || Reserve(bytes)
-                    ? SqlValue.From(Encoding.UTF8.GetString(new ReadOnlySpan<byte>(text, textBytes)))
-                    : SqlValue.Null;
-            case Sqlite3.TypeBlob:
-                var blob = sqlite.sqlite3_column_blob(statement, column);
-                var blobBytes = sqlite.sqlite3_column_bytes(statement, column);
-                bytes += blobBytes;
-                return blobBytes <= UnreservedBytesMax || Reserve(bytes)
-                    ? SqlValue.From(new ReadOnlySpan<byte>(blob, blobBytes).ToArray())
-                    : SqlValue.Null;
-            default:
-                return SqlValue.Null;
+            var value = type switch
+            {
+                Sqlite3.TypeInteger => SqlValue.From(sqlite.sqlite3_column_int64(statement, column)),
+                Sqlite3.TypeReal => SqlValue.From(sqlite.sqlite3_column_double(statement, column)),
+                _ => SqlValue.Null,
+            };
+            Packed?.WriteValue(value);
+            return value;
         }
+
+        // Request the text before its length, which may otherwise be that of another encoding.
+        var isText = type == Sqlite3.TypeText;
+        var start = isText ? sqlite.sqlite3_column_text(statement, column) : sqlite.sqlite3_column_blob(statement, column);
+        var content = new ReadOnlySpan<byte>(start, sqlite.sqlite3_column_bytes(statement, column));
+        bytes += content.Length;
+        if (content.Length > UnreservedBytesMax && !Reserve(bytes))
+        {
+            return SqlValue.Null;
+        }
+
+        if (Packed is not { } packed)
+        {
+            return isText ? SqlValue.From(Encoding.UTF8.GetString(content)) : SqlValue.From(content.ToArray());
+        }
+
+        packed.WriteByte((byte)(isText ? SqlValueKind.Text : SqlValueKind.Blob));
+        packed.WriteBytes(content);
+        return SqlValue.Null;
     }
 
     private static string StorageClass(SqlValueKind kind) =>

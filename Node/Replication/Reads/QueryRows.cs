@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
@@ -43,9 +44,10 @@ internal sealed class QueryRows : IDisposable
     public CancellationToken Stopped => _rows.Stopped;
 
     /// <summary>Reads the next batch as soon as a reader's thread is free.</summary>
+    /// <inheritdoc cref="RowCursor.Next" path="/param"/>
     /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public async ValueTask<RowBatch> NextAsync()
+    public async ValueTask<RowBatch> NextAsync(WireWriter? packed = null)
     {
         _activity?.WaitsFor = "a reader";
         using var slot = await _rows.EnterAsync();
@@ -53,7 +55,7 @@ internal sealed class QueryRows : IDisposable
         _activity?.WaitsFor = null;
         try
         {
-            batch = _read(_lease, _rows.Next) ?? new([], IsLast: true, _closed());
+            batch = _read(_lease, () => _rows.Next(packed)) ?? new([], IsLast: true, _closed());
         }
         catch (OperationCanceledException) when (_activity is { IsCancelled: true })
         {
@@ -62,7 +64,7 @@ internal sealed class QueryRows : IDisposable
 
         if (_activity is { } activity)
         {
-            activity.Rows += batch.Rows.Count;
+            activity.Rows += batch.Rows.Count + batch.PackedCount;
             (activity.ScannedRows, activity.Failure, activity.WaitsFor) = (_rows.ScannedRows, batch.Failure?.Code, Client);
         }
 

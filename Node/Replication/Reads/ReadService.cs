@@ -78,9 +78,7 @@ internal sealed class ReadService(
         finally
         {
             read.Failure = result is null ? FailureCode.Cancelled : (result as QueryResult.NotDone)?.Failure.Code;
-            read.IsCounted =
-                result is not QueryResult.NotARead
-                && (!limits.IsTrial || result is QueryResult.Done || read.Failure is FailureCode.Timeout or FailureCode.Cancelled);
+            read.IsCounted = result is not QueryResult.NotARead;
             if (result is not QueryResult.Begun)
             {
                 read.Dispose();

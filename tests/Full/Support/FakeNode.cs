@@ -1,6 +1,9 @@
 using System.Globalization;
+using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
+using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
@@ -69,6 +72,8 @@ internal sealed class FakeNode : IAsyncDisposable
             )
         );
         host.MapPost("/query", AnswerAsync);
+        host.UseWebSockets();
+        host.MapGet(Frame.Path, AcceptCallsAsync);
     }
 
     public int Id { get; }
@@ -161,44 +166,85 @@ internal sealed class FakeNode : IAsyncDisposable
     private async Task AnswerAsync(HttpContext context)
     {
         using var body = await JsonDocument.ParseAsync(context.Request.Body);
-        var request = Read(body.RootElement);
-        lock (_lock)
-        {
-            _requests.Add(request);
-        }
-
-        var problem = Intercept(request);
-        if (problem is { Apply: false })
-        {
-            await WriteProblemAsync(context, problem);
-            return;
-        }
-
-        byte[] answer;
-        try
-        {
-            answer = Do(request);
-        }
-        catch (SqliteException e)
-        {
-            await WriteProblemAsync(
-                context,
-                new(e.SqliteErrorCode == 19 ? 409 : 400, e.SqliteErrorCode == 19 ? "constraint" : "sql_error")
-            );
-            return;
-        }
-
+        var (rows, problem) = Serve(Read(body.RootElement));
         if (problem is not null)
         {
             await WriteProblemAsync(context, problem);
             return;
         }
 
+        var written = string.Create(
+            CultureInfo.InvariantCulture,
+            $$"""{"results":[{"rows_affected":1}],"rows_affected":1,"index":{{Index}},"node":{{Id}},"elapsed_ms":0.1}"""
+        );
         context.Response.ContentType = "application/json";
-        await context.Response.Body.WriteAsync(answer);
+        await context.Response.Body.WriteAsync(rows is { } read ? Write(read) : Encoding.UTF8.GetBytes(written));
     }
 
-    private byte[] Do(FakeRequest request)
+    /// <summary>Answers short calls with one statement each.</summary>
+    private async Task AcceptCallsAsync(HttpContext context)
+    {
+        (context.Response.Headers["X-DistDb-Node"], context.Response.Headers[Frame.SqliteHeader]) = ($"{Id}", "3");
+        using var socket = await context.WebSockets.AcceptWebSocketAsync(Frame.Protocol);
+        using var stopping = _host.Lifetime.ApplicationStopping.Register(socket.Abort);
+        await using var stream = WebSocketStream.Create(socket, WebSocketMessageType.Binary);
+        var (writer, header) = (new FrameWriter(socket), new byte[Frame.HeaderBytes]);
+        while (await stream.ReadAtLeastAsync(header, header.Length, throwOnEndOfStream: false) > 0)
+        {
+            var payload = new byte[BitConverter.ToUInt16(header)];
+            await stream.ReadExactlyAsync(payload);
+            var message = new WireWriter();
+            await writer.WriteAsync(
+                Serve(CallCodec.ReadCall(payload), message),
+                BitConverter.ToUInt32(header, 3),
+                message.Written,
+                default
+            );
+            writer.Flush();
+        }
+    }
+
+    private FrameKind Serve(Call call, WireWriter message)
+    {
+        var (command, statement) = (call.Kind is CallKind.Exec or CallKind.Batch ? "exec" : "query", call.Statements.Single());
+        var (rows, problem) = Serve(new(command, statement.Sql, statement.Values, call.Id, call.MinIndex));
+        if (problem is not null)
+        {
+            CallCodec.Write(message, new CallError(problem.Code, problem.Status, $"detail of {problem.Code}."));
+            return FrameKind.Error;
+        }
+
+        var result = new StatementResult
+        {
+            RowsAffected = rows is null ? 1 : null,
+            Columns = rows?.Columns,
+            Types = rows?.Columns ?? [],
+        };
+        result.Rows.AddRange(rows?.Rows ?? []);
+        CallCodec.Write(message, new Data.Calls.Answer([result], Index));
+        return FrameKind.Answer;
+    }
+
+    /// <returns>The rows of a query, or the error; neither for a write that has succeeded.</returns>
+    private ((string[] Columns, List<SqlValue[]> Rows)? Rows, FakeProblem? Problem) Serve(FakeRequest request)
+    {
+        lock (_lock)
+        {
+            _requests.Add(request);
+        }
+
+        var problem = Intercept(request);
+        try
+        {
+            return (problem is { Apply: false } ? null : Do(request), problem);
+        }
+        catch (SqliteException e)
+        {
+            return (null, e.SqliteErrorCode == 19 ? new(409, "constraint") : new(400, "sql_error"));
+        }
+    }
+
+    private (string[] Columns, List<SqlValue[]> Rows)? Do(FakeRequest request)
     {
         lock (_lock)
         {
@@ -209,23 +255,18 @@ internal sealed class FakeNode : IAsyncDisposable
             }
 
             Index = Math.Max(Index, request.MinIndex);
-            if (request.Command == "exec")
+            if (request.Command != "exec")
             {
-                if (request.Id is null || _ids.Add(request.Id))
-                {
-                    Run(request.Query, request.Parameters);
-                    Index++;
-                }
-
-                return Encoding.UTF8.GetBytes(
-                    string.Create(
-                        CultureInfo.InvariantCulture,
-                        $$"""{"results":[{"rows_affected":1}],"rows_affected":1,"index":{{Index}},"node":{{Id}},"elapsed_ms":0.1}"""
-                    )
-                );
+                return Run(request.Query, request.Parameters);
             }
 
-            return Write(Run(request.Query, request.Parameters));
+            if (request.Id is null || _ids.Add(request.Id))
+            {
+                Run(request.Query, request.Parameters);
+                Index++;
+            }
+
+            return null;
         }
     }
 

@@ -5,7 +5,7 @@ namespace DistDb.Tests.Unit.Data;
 /// <summary>The provider's error for a write of which one attempt got no result, and another was refused.</summary>
 public sealed class UnknownOutcomeTests
 {
-    private static readonly ServerRequest _write = new("/query") { MayWrite = true, Timeout = TimeSpan.FromSeconds(1) };
+    private static readonly ServerRequest _write = new(TimeSpan.FromSeconds(1)) { MayWrite = true };
 
     [Theory]
     [InlineData("timeout", 504)]

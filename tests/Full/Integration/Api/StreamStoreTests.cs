@@ -91,7 +91,7 @@ public sealed class StreamStoreTests
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         using var store = new StreamStore(cluster[0], endedMax: 3);
-        HttpTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
+        KeptTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
         using var open = all[1].Transaction;
         foreach (var ended in all.Where(t => t.Transaction != open))
         {
@@ -102,9 +102,9 @@ public sealed class StreamStoreTests
 
         all.Select(t => store.Find(t.Id) is not null).Should().Equal(true, true, false, true, true);
 
-        HttpTransaction Keep(StoredToken token, int order)
+        KeptTransaction Keep(StoredToken token, int order)
         {
-            HttpTransaction transaction = new(cluster[0].OpenTransaction(new() { Token = token }, out _)!);
+            KeptTransaction transaction = new(cluster[0].OpenTransaction(new() { Token = token }, out _)!);
             transaction.UsedAtMs += 1000 * order;
             store.Keep(transaction);
             return transaction;

@@ -84,6 +84,7 @@ public sealed class ReusedNameTests
                 answer.Text.Should().NotContain(foreign, "{0} must not show another tenant's data", route);
                 int[] expected =
                     client == former ? [401]
+                    : route == "GET /calls" ? [400]
                     : client == survivor ? [200, 403, 404]
                     : ofFormer.Contains(route) ? [404, 410]
                     : [200, 403];

@@ -25,6 +25,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("POST /query", TokenRole.Read, "/query", """{"command":"query","query":"SELECT 1"}"""),
         ("POST /transactions", TokenRole.Read, "/transactions", "{}"),
         ("POST /transactions/{id}", TokenRole.Read, "/transactions/none", """{"commit":true}"""),
+        ("GET /calls", TokenRole.Read, "/calls", null),
         ("GET /version", null, "/version", null),
         ("POST /v1/execute", TokenRole.Read, "/v1/execute", """{"stmt":{"sql":"SELECT 1"}}"""),
         ("POST /v1/batch", TokenRole.Read, "/v1/batch", """{"batch":{"steps":[]}}"""),

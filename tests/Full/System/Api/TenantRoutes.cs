@@ -72,6 +72,7 @@ internal static class TenantRoutes
         ["GET /tokens"] = ("/tokens", null),
         ["POST /tokens"] = ("/tokens", """{"name":"intruder","role":"admin"}"""),
         ["DELETE /tokens/{name}"] = ("/tokens/bystander", null),
+        ["GET /calls"] = ("/calls", null),
         ["GET /access"] = ("/access", null),
     };
 

@@ -1,16 +1,17 @@
 using Dapper;
 using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Tests.Support;
 using Microsoft.EntityFrameworkCore;
 
 namespace DistDb.Tests.System.Data;
 
 /// <summary>Concurrent transactions through the provider, against a node's process.</summary>
-public sealed class ConcurrentTransactionTests(SharedNode shared) : IClassFixture<SharedNode>, IAsyncLifetime, IDisposable
+public sealed class ConcurrentTransactionTests(SharedNode shared) : IClassFixture<SharedNode>, IAsyncLifetime
 {
     private const string Read = "SELECT value FROM t WHERE id = 1";
 
-    private readonly RecordingHandler _requests = new();
+    private readonly RecordingTransport _requests = new();
     private DistDbConnection _connection = null!;
     private DistDbConnection _other = null!;
 
@@ -18,7 +19,7 @@ public sealed class ConcurrentTransactionTests(SharedNode shared) : IClassFixtur
 
     public async ValueTask InitializeAsync()
     {
-        _connection = await new DistDbDataSource(Settings, _requests).OpenConnectionAsync();
+        _connection = await _requests.CreateSource(Settings).OpenConnectionAsync();
         _other = await new DistDbDataSource(Settings).OpenConnectionAsync();
         await _other.ExecuteAsync("DROP TABLE IF EXISTS t; CREATE TABLE t(id INTEGER PRIMARY KEY, value); INSERT INTO t VALUES (1, 0)");
         _requests.Take();
@@ -29,8 +30,6 @@ public sealed class ConcurrentTransactionTests(SharedNode shared) : IClassFixtur
         await _connection.DisposeAsync();
         await _other.DisposeAsync();
     }
-
-    public void Dispose() => _requests.Dispose();
 
     [Theory]
     [InlineData(DistDbTransactionMode.Immediate)]
@@ -79,10 +78,10 @@ public sealed class ConcurrentTransactionTests(SharedNode shared) : IClassFixtur
 
         _requests
             .Take()
-            .Where(r => r.Path == "/transactions")
-            .Select(r => (string?)r.Body!["mode"])
+            .Where(r => r.Call.Kind == CallKind.Begin)
+            .Select(r => r.Call.Mode.ToString())
             .Should()
-            .Equal("concurrent", "concurrent", "concurrent", "immediate");
+            .Equal("Concurrent", "Concurrent", "Concurrent", "Immediate");
         (await _other.ExecuteScalarAsync<long>(Read)).Should().Be(31);
         (await shared.Cluster.Master.GetAsync("/metrics")).Text.Should().Contain("distdb_transaction_conflicts_total{database=\"main\"}");
     }

@@ -1,5 +1,4 @@
 using Dapper;
-using DistDb.Data;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Data;
@@ -19,8 +18,8 @@ public sealed class LeaderPreferenceTests
         int[] ports = [follower.Address.Port, FreePorts.Find(1), .. cluster.Nodes.Where(n => n != follower).Select(n => n.Address.Port)];
         var host = leader.Address.Host == "localhost" ? "127.0.0.1" : "localhost";
         var servers = string.Join(',', ports.Select(port => $"http://{host}:{port}"));
-        using var requests = new RecordingHandler();
-        await using var source = new DistDbDataSource($"Servers={servers};Command Timeout=120", requests);
+        var requests = new RecordingTransport();
+        await using var source = requests.CreateSource($"Servers={servers};Command Timeout=120");
         await using var connection = await source.OpenConnectionAsync();
 
         await WriteUntilAsync(leader);
@@ -45,6 +44,6 @@ public sealed class LeaderPreferenceTests
                 return Ports().SequenceEqual([node.Address.Port]);
             });
 
-        List<int> Ports() => [.. requests.Take().Where(request => request.Path != "/status").Select(request => request.Address.Port)];
+        List<int> Ports() => [.. requests.Take().Select(request => request.Server.Port)];
     }
 }

@@ -1,8 +1,8 @@
 using System.Collections;
 using System.Data;
-using System.Net;
 using Dapper;
 using DistDb.Data;
+using DistDb.Data.Core;
 using DistDb.Tests.Support;
 using DistDb.Tests.System.EntityFramework;
 using Microsoft.EntityFrameworkCore;
@@ -10,24 +10,21 @@ using Microsoft.EntityFrameworkCore;
 namespace DistDb.Tests.System.Data;
 
 /// <summary>The requests that the provider sends with default settings, and what it concludes from the responses.</summary>
-public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>, IAsyncLifetime, IDisposable
+public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>, IAsyncLifetime
 {
     private const string Endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT count(*) FROM n";
 
-    private readonly RecordingHandler _requests = new();
+    private readonly RecordingTransport _requests = new();
     private DistDbConnection _connection = null!;
 
     public async ValueTask InitializeAsync()
     {
-        _connection = await new DistDbDataSource($"Servers={shared.Cluster.Master.Address}", _requests).OpenConnectionAsync();
-        _requests.Take().Select(request => request.Path).Should().Equal("/status");
+        _connection = await _requests.CreateSource($"Servers={shared.Cluster.Master.Address}").OpenConnectionAsync();
         await _connection.ExecuteAsync("CREATE TABLE IF NOT EXISTS t (a)");
         _requests.Take();
     }
 
     public async ValueTask DisposeAsync() => await _connection.DisposeAsync();
-
-    public void Dispose() => _requests.Dispose();
 
     [Theory]
     [InlineData("SELECT 1", 1)]
@@ -58,7 +55,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
 
         (await command.ExecuteScalarAsync()).Should().Be($"@p1 7 {string.Join(',', Enumerable.Range(0, 8000))}");
 
-        var sql = _requests.Take().Single().Body!["query"]!.GetValue<string>();
+        var sql = _requests.Take().Single().Call.Statements[0].Sql;
         sql.Count(c => c == '?').Should().Be(7999, "SQLite compiles names in quadratic time, and only the repeated one is needed");
     }
 
@@ -106,8 +103,9 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     {
         TaskCompletionSource answered = new(),
             released = new();
-        _requests.OnResponse = async response =>
+        _requests.OnCall = async (_, send) =>
         {
+            var response = await send(null);
             await (answered.TrySetResult() ? released.Task : Task.CompletedTask);
             return response;
         };
@@ -128,7 +126,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
         (await MinIndexAsync()).Should().BeGreaterThanOrEqualTo(index);
 
         // A node that is behind.
-        Respond(_ => Problem(HttpStatusCode.RequestTimeout, "timeout"));
+        Fail(Timeout);
         (await FailAsync(() => _connection.QueryAsync("SELECT 1"))).Code.Should().Be("timeout");
         (await MinIndexAsync()).Should().BeGreaterThanOrEqualTo(index);
     }
@@ -149,7 +147,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
         var index = await MinIndexAsync();
         await using var transaction = await _connection.BeginTransactionAsync(mode);
         await _connection.QueryAsync("SELECT 1");
-        ((long?)_requests.Take().Single().Body!["min_index"]).Should().BeGreaterThanOrEqualTo(index);
+        _requests.Take().Single().Call.MinIndex.Should().BeGreaterThanOrEqualTo(index);
     }
 
     [Fact]
@@ -179,13 +177,13 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
         }
 
         var index = await MinIndexAsync();
-        _requests.Target = fresh.Master.Address;
+        _requests.OnCall = (_, send) => send(fresh.Master.Address);
         await _connection.ExecuteAsync("CREATE TABLE t (a)");
         (await MinIndexAsync()).Should().BeLessThan(index, "a write shows where the log ends");
 
-        _requests.Target = null;
+        _requests.OnCall = null;
         await _connection.ExecuteAsync("INSERT INTO t VALUES (1)");
-        _requests.Target = fresh.Master.Address;
+        _requests.OnCall = (_, send) => send(fresh.Master.Address);
         (await FailAsync(() => _connection.QueryAsync("SELECT 1", commandTimeout: 1))).Code.Should().Be("timeout");
         (await MinIndexAsync()).Should().BeLessThan(index);
     }
@@ -193,7 +191,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     [Fact]
     public async Task Error_after_a_lost_response_has_an_unknown_outcome()
     {
-        Respond(_ => throw new IOException("Lost."), _ => Problem(HttpStatusCode.RequestTimeout, "timeout"));
+        Fail(RecordingTransport.Lost, Timeout);
         var failure = await FailAsync(() => _connection.ExecuteAsync("INSERT INTO t VALUES ('lost')"));
         (failure.Outcome, failure.IsTransient).Should().Be((DistDbOutcome.Unknown, false));
         (await _connection.ExecuteScalarAsync<int>("SELECT count(*) FROM t WHERE a = 'lost'")).Should().Be(1);
@@ -209,7 +207,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     {
         await using var connection = new DistDbConnection($"Servers={shared.Cluster.Master.Address}");
         await connection.OpenAsync();
-        var parameters = new { value = new byte[13_000_000] };
+        var parameters = new { value = new byte[17_000_000] };
         await using var transaction = isInTransaction ? connection.BeginTransaction() : null;
         var failure = await FailAsync(() => connection.ExecuteAsync(sql, parameters));
         (failure.Code, failure.Outcome, failure.IsTransient).Should().Be(("too_large", DistDbOutcome.NotDone, false));
@@ -217,10 +215,24 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     }
 
     [Fact]
-    public async Task Request_over_the_limit_of_a_proxy_is_too_large()
+    public async Task Writes_continue_a_session_unless_an_outcome_is_unknown()
     {
-        Respond(_ => new(HttpStatusCode.RequestEntityTooLarge) { Content = new StringContent("<html></html>") });
-        (await FailAsync(() => _connection.QueryAsync("SELECT 1"))).Code.Should().Be("too_large");
+        await InsertAsync();
+        await FailAsync(() => _connection.ExecuteAsync("INSERT INTO missing VALUES (1)"));
+        Fail(RecordingTransport.Lost, Timeout);
+        var unknown = await FailAsync(InsertAsync);
+        await InsertAsync();
+
+        var ids = _requests.Take().ConvertAll(request => NumberedId.TryParse(request.Call.Id!, out var id) ? id : default);
+        ids.Select(id => id.Number).Should().Equal(2, 3, 4, 4, 1);
+        ids.Select(id => id.Session == ids[0].Session).Should().Equal(true, true, true, true, false);
+        var again = await shared.Cluster.Master.PostAsync(
+            $$"""{"command":"exec","query":"INSERT INTO t VALUES ('numbered')","id":"{{unknown.WriteId}}"}"""
+        );
+        again.IsOk.Should().BeTrue("the application can still ask for the outcome");
+        (await _connection.ExecuteScalarAsync<int>("SELECT count(*) FROM t WHERE a = 'numbered'")).Should().Be(3);
+
+        Task InsertAsync() => _connection.ExecuteAsync("INSERT INTO t VALUES ('numbered')");
     }
 
     [Theory]
@@ -264,8 +276,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
         table.Rows.Cast<DataRow>().Sum(row => (double)row[0]).Should().Be((30_000.0 * 30_001 / 2) + 0.5);
     }
 
-    private static HttpResponseMessage Problem(HttpStatusCode status, string code) =>
-        new(status) { Content = new StringContent($$"""{"code":"{{code}}"}""") };
+    private NodeFailure Timeout => NodeFailure.Of(shared.Cluster.Master.Address, new("timeout", 408, "Time is over."));
 
     private static async Task<DistDbException> FailAsync(Func<Task> act) => (await act.Should().ThrowAsync<DistDbException>()).Which;
 
@@ -278,11 +289,11 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
         return table;
     }
 
-    /// <summary>Replaces the next responses.</summary>
-    private void Respond(params Func<HttpResponseMessage, HttpResponseMessage>[] replacements)
+    /// <summary>Replaces the next answers.</summary>
+    private void Fail(params NodeFailure[] failures)
     {
-        var left = new Queue<Func<HttpResponseMessage, HttpResponseMessage>>(replacements);
-        _requests.OnResponse = response => Task.FromResult(left.TryDequeue(out var replace) ? replace(response) : response);
+        var left = new Queue<NodeFailure>(failures);
+        _requests.OnCall = async (_, send) => await send(null) is var answer && left.TryDequeue(out var failure) ? throw failure : answer;
     }
 
     private int Count(Action call)
@@ -295,6 +306,6 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     private async Task<long> MinIndexAsync()
     {
         await _connection.QueryAsync("SELECT 1");
-        return (long?)_requests.Take()[^1].Body!["min_index"] ?? 0;
+        return _requests.Take()[^1].Call.MinIndex;
     }
 }

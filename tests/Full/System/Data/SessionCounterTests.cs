@@ -128,20 +128,15 @@ public sealed class SessionCounterTests(SharedCluster shared) : IClassFixture<Sh
     {
         await using var cluster = await ProcessCluster.StartAsync();
         var leader = await cluster.FindLeaderAsync();
-        using var requests = new RecordingHandler();
+        var requests = new RecordingTransport();
         var servers = string.Join(',', cluster.Nodes.OrderBy(node => node != leader).Select(node => node.Address));
-        await using var source = new DistDbDataSource($"Servers={servers};Command Timeout=120", requests);
+        await using var source = requests.CreateSource($"Servers={servers};Command Timeout=120");
         await using var connection = await source.OpenConnectionAsync();
         await connection.ExecuteAsync("CREATE TABLE log (id, count)");
         await cluster.ConvergeAsync();
         var stream = new HranaClient(cluster.Nodes.First(node => node != leader));
         await stream.ExecuteAsync("INSERT INTO log (rowid) VALUES (1), (2), (3)");
-        requests.OnResponse = _ =>
-        {
-            requests.OnResponse = Task.FromResult;
-            leader.Kill();
-            throw new IOException("Lost.");
-        };
+        requests.LoseNextAnswer(then: leader.Kill);
 
         await connection.ExecuteAsync("INSERT INTO log (rowid) VALUES (7), (8)");
 

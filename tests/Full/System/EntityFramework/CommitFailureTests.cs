@@ -1,7 +1,8 @@
-using System.Net;
 using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Tests.Support;
 using Microsoft.EntityFrameworkCore;
+using Answer = DistDb.Data.Calls.Answer;
 
 namespace DistDb.Tests.System.EntityFramework;
 
@@ -16,19 +17,19 @@ public sealed class CommitFailureTests
     {
         await using var cluster = await ProcessCluster.StartAsync();
         var leader = await cluster.FindLeaderAsync();
-        using var network = new Network();
+        var network = new RecordingTransport();
         await using var shop = await CreateAsync(network, cluster.Nodes.OrderBy(node => node != leader), database);
-        network.OnCommit = async commit =>
+        OnCommit(network, async send =>
         {
-            network.OnCommit = null;
+            network.OnCall = null;
             if (isCommitted)
             {
-                await commit.SendToAsync(leader);
+                await send(null);
             }
 
             leader.Kill();
-            throw new HttpRequestException(HttpRequestError.ResponseEnded);
-        };
+            throw RecordingTransport.Lost;
+        });
 
         (await shop.SaveChangesAsync()).Should().Be(3);
 
@@ -43,15 +44,15 @@ public sealed class CommitFailureTests
     public async Task Another_node_does_not_report_a_committed_transaction_as_rolled_back()
     {
         await using var cluster = await ProcessCluster.StartAsync();
-        using var network = new Network();
+        var network = new RecordingTransport();
         await using var shop = await CreateAsync(network, cluster.Nodes, "main");
-        network.OnCommit = async commit =>
+        OnCommit(network, async send =>
         {
-            network.OnCommit = null;
-            await commit.SendToAsync(cluster[0]);
+            network.OnCall = null;
+            await send(cluster[0].Address);
             cluster[0].Kill();
-            return new(HttpStatusCode.ServiceUnavailable) { Content = new StringContent((await commit.SendToAsync(cluster[1])).Text) };
-        };
+            return await send(cluster[1].Address);
+        });
 
         await shop.SaveChangesAsync();
 
@@ -100,14 +101,14 @@ public sealed class CommitFailureTests
     public async Task Outcome_remains_unknown_if_no_node_responds()
     {
         await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);
-        using var network = new Network();
+        var network = new RecordingTransport();
         await using var shop = await CreateAsync(network, cluster.Nodes, "main");
         await using var transaction = await shop.Database.BeginTransactionAsync();
         await shop.SaveChangesAsync();
         ((DistDbConnection)shop.Database.GetDbConnection()).DefaultTimeout = 1;
         cluster[0].Kill();
         cluster[1].Kill();
-        network.OnCommit = _ => throw new HttpRequestException(HttpRequestError.ResponseEnded);
+        OnCommit(network, _ => throw RecordingTransport.Lost);
 
         var failure = await transaction.Awaiting(t => t.CommitAsync()).Should().ThrowAsync<DistDbException>();
 
@@ -115,7 +116,7 @@ public sealed class CommitFailureTests
     }
 
     /// <summary>Creates the tables, and a context with unsaved rows that need a transaction.</summary>
-    private static async Task<Shop> CreateAsync(Network network, IEnumerable<ProcessNode> nodes, string database)
+    private static async Task<Shop> CreateAsync(RecordingTransport network, IEnumerable<ProcessNode> nodes, string database)
     {
         var settings = $"Servers={string.Join(',', nodes.Select(node => node.Address))};Database={database};Command Timeout=120";
         await using (var creator = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(settings).Options))
@@ -123,29 +124,14 @@ public sealed class CommitFailureTests
             await creator.Database.EnsureCreatedAsync();
         }
 
-        await using var source = new DistDbDataSource(settings, network);
+        await using var source = network.CreateSource(settings);
         var shop = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(source.CreateConnection()).Options);
         shop.Database.AutoTransactionBehavior = AutoTransactionBehavior.Always;
         shop.Customers.Add(new() { Name = "ann", Orders = { new(), new() } });
         return shop;
     }
 
-    private sealed record Commit(string Path, string Body)
-    {
-        public Task<Support.Answer> SendToAsync(ProcessNode node) => node.PostAsync(Path, Body);
-    }
-
-    private sealed class Network() : DelegatingHandler(new SocketsHttpHandler { UseProxy = false })
-    {
-        /// <summary>Receives commits instead of the node.</summary>
-        public Func<Commit, Task<HttpResponseMessage>>? OnCommit { get; set; }
-
-        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
-        {
-            var body = request.Content is null ? "" : await request.Content.ReadAsStringAsync(cancellationToken);
-            return OnCommit is { } receive && body.Contains("\"commit\":true", StringComparison.Ordinal)
-                ? await receive(new(request.RequestUri!.AbsolutePath, body))
-                : await base.SendAsync(request, cancellationToken);
-        }
-    }
+    /// <summary>Lets a function receive the commits instead of the node.</summary>
+    private static void OnCommit(RecordingTransport network, Func<Func<Uri?, Task<Answer>>, Task<Answer>> receive) =>
+        network.OnCall = (call, send) => call.Kind == CallKind.Commit ? receive(send) : send(null);
 }

@@ -56,8 +56,8 @@ public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNod
     [Fact]
     public async Task Failed_commit_keeps_the_transaction_until_it_is_disposed()
     {
-        using var requests = new RecordingHandler();
-        await using var source = new DistDbDataSource($"Servers={shared.Cluster.Master.Address}", requests);
+        var requests = new RecordingTransport();
+        await using var source = requests.CreateSource($"Servers={shared.Cluster.Master.Address}");
         await using var connection = await source.OpenConnectionAsync();
         await connection.ExecuteAsync("CREATE TABLE p (id PRIMARY KEY); CREATE TABLE c (p REFERENCES p DEFERRABLE INITIALLY DEFERRED)");
         await using var transaction = connection.BeginTransaction();
@@ -65,7 +65,7 @@ public sealed class FailedSaveTests(SharedNode shared) : IClassFixture<SharedNod
         (await transaction.Awaiting(t => t.CommitAsync()).Should().ThrowAsync<DistDbException>()).Which.Code.Should().Be("constraint");
         (await connection.ExecuteScalarAsync<int>("SELECT count(*) FROM c")).Should().Be(1, "the application can mend it, as in SQLite");
         await transaction.DisposeAsync();
-        var again = await shared.Cluster.Master.PostAsync(requests.Take()[^1].Path, """{"commit":true}""");
+        var again = await shared.Cluster.Master.PostAsync($"/transactions/{requests.Take()[^1].Call.Transaction}", """{"commit":true}""");
         again.Code.Should().Be("no_such_transaction", "an open transaction would block other writes");
     }
 

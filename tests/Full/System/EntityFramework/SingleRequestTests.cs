@@ -1,17 +1,15 @@
 using System.ComponentModel.DataAnnotations;
 using Dapper;
-using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Tests.Support;
 using Microsoft.EntityFrameworkCore;
 
 namespace DistDb.Tests.System.EntityFramework;
 
 /// <summary>SaveChanges is one request. EF's SQLite provider is the reference for the saved rows and the errors.</summary>
-public sealed class SingleRequestTests(SharedNode shared) : IClassFixture<SharedNode>, IDisposable
+public sealed class SingleRequestTests(SharedNode shared) : IClassFixture<SharedNode>
 {
-    private readonly RecordingHandler _requests = new();
-
-    public void Dispose() => _requests.Dispose();
+    private readonly RecordingTransport _requests = new();
 
     [Theory]
     [InlineData(false)]
@@ -43,7 +41,7 @@ public sealed class SingleRequestTests(SharedNode shared) : IClassFixture<Shared
 
             (isAsync ? await ours.SaveChangesAsync() : ours.SaveChanges()).Should().Be(await theirs.SaveChangesAsync());
 
-            _requests.Take().Select(request => request.Path).Should().Equal("/query");
+            _requests.Take().Select(request => request.Call.Kind).Should().Equal(CallKind.Batch);
             Dump(ours).Should().Equal(Dump(theirs));
             ours.ChangeTracker.DebugView.LongView.Should().Be(theirs.ChangeTracker.DebugView.LongView);
         }
@@ -79,11 +77,7 @@ public sealed class SingleRequestTests(SharedNode shared) : IClassFixture<Shared
         await using var library = await CreateAsync("lost");
         var author = library.Add(NewAuthor("a")).Entity;
         _requests.Take();
-        _requests.OnResponse = _ =>
-        {
-            _requests.OnResponse = Task.FromResult;
-            throw new IOException("Lost.");
-        };
+        _requests.LoseNextAnswer();
 
         await library.SaveChangesAsync();
 
@@ -143,7 +137,7 @@ public sealed class SingleRequestTests(SharedNode shared) : IClassFixture<Shared
             await creator.Database.EnsureCreatedAsync();
         }
 
-        await using var source = new DistDbDataSource(settings, _requests);
+        await using var source = _requests.CreateSource(settings);
         return new(new DbContextOptionsBuilder<Library>().UseDistDb(await source.OpenConnectionAsync()).Options);
     }
 

@@ -7,7 +7,7 @@ namespace DistDb.Node.Api.Sessions;
 /// An interactive transaction of the native API. It is kept for a while after its end, so that a client that did not receive the response
 /// can ask again.
 /// </summary>
-internal sealed class HttpTransaction(Transaction transaction)
+internal sealed class KeptTransaction(Transaction transaction)
 {
     public Guid Id { get; } = Guid.NewGuid();
 
@@ -26,6 +26,12 @@ internal sealed class HttpTransaction(Transaction transaction)
     public SessionCounters Counters { get; set; } = SessionCounters.Unknown;
 
     public bool IsRolledBack { get; set; }
+
+    /// <summary>Its state for clients, unless the outcome of its commit is unknown.</summary>
+    public string State =>
+        CommittedIndex is not null ? "committed"
+        : IsRolledBack ? "rolled_back"
+        : "open";
 
     public long UsedAtMs { get; set; } = Environment.TickCount64;
 }

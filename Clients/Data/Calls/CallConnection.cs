@@ -1,0 +1,373 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using System.Net.WebSockets;
+using DistDb.Data.Core;
+
+namespace DistDb.Data.Calls;
+
+/// <summary>
+/// The client's end of a connection to a node, which all callers share (ADR 47). If it is lost or silent, all its calls fail. Thread safe.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The loop that reads the socket disposes it.")]
+internal sealed class CallConnection : IFrameReceiver
+{
+    private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(500);
+
+    private readonly Uri _server;
+    private readonly WebSocket _socket;
+    private readonly FrameWriter _writer;
+    private readonly ConnectionLimits _limits;
+
+    // Guards the next fields.
+    private readonly Lock _lock = new();
+    private readonly Dictionary<uint, SocketCall> _calls = [];
+    private uint _lastNumber;
+    private bool _isWatched;
+    private volatile bool _isClosing;
+
+    // The callers that wait for an answer, or have one and have not continued yet.
+    private int _waitingCount;
+    private int _silentTicks;
+
+    // The last answer of the current read. Only the reading loop uses this.
+    private SocketCall? _undelivered;
+
+    private CallConnection(Uri server, WebSocket socket, ConnectionLimits limits) =>
+        (_server, _socket, _writer, _limits) = (server, socket, new(socket), limits);
+
+    /// <summary>The id of its node.</summary>
+    public required int Node { get; init; }
+
+    /// <summary>The version of its node's SQLite.</summary>
+    public required string SqliteVersion { get; init; }
+
+    /// <summary>False after it has ended, or either side has announced that.</summary>
+    public bool AcceptsCalls => !_isClosing;
+
+    /// <summary>Opens a connection. It lasts until it is lost, or either side closes it.</summary>
+    /// <exception cref="NodeFailure">The node did not respond, or has rejected the connection.</exception>
+    public static async Task<CallConnection> OpenAsync(NodeHttp http, Uri server, ConnectionLimits limits)
+    {
+        var (socket, response) = await http.OpenWebSocketAsync(server, limits.SilenceMax).ConfigureAwait(false);
+        if (
+            !int.TryParse(Header("X-DistDb-Node"), CultureInfo.InvariantCulture, out var node)
+            || Header(Frame.SqliteHeader) is not { } sqlite
+        )
+        {
+            socket.Dispose();
+            throw NodeFailure.NotADistDbNode(server, (int)response.StatusCode, mayBeDone: false);
+        }
+
+        var connection = new CallConnection(server, socket, limits) { Node = node, SqliteVersion = sqlite };
+        _ = connection.ReadAsync();
+        return connection;
+
+        string? Header(string name) => response.Headers.TryGetValues(name, out var values) ? values.First() : null;
+    }
+
+    /// <summary>Sends a call, as <see cref="ICallTransport.CallAsync"/>. Returns null if the connection accepts no more.</summary>
+    public Task<Answer>? TryCallAsync(Call call, CancellationToken cancellation)
+    {
+        cancellation.ThrowIfCancellationRequested();
+        var message = new WireWriter();
+        CallCodec.Write(message, call);
+        if (Add() is not { } pending)
+        {
+            return null;
+        }
+
+        // Other threads do not wait for the pool: the one that keeps transactions alive must get through while the pool is blocked.
+        var hasCompany = Interlocked.Increment(ref _waitingCount) > 1 && Thread.CurrentThread.IsThreadPoolThread;
+        if (!_writer.TryWrite(FrameKind.Call, pending.Number, message.Written.Span))
+        {
+            _ = pending.UploadAsync(message.Written);
+        }
+        else if (hasCompany)
+        {
+            _writer.FlushSoon();
+        }
+        else
+        {
+            _writer.Flush();
+        }
+
+        return pending.WaitAsync(cancellation);
+    }
+
+    /// <summary>Accepts no more calls, and closes the connection when the current ones have ended.</summary>
+    public void Close()
+    {
+        lock (_lock)
+        {
+            if (_isClosing)
+            {
+                return;
+            }
+
+            _isClosing = true;
+            if (_calls.Count > 0)
+            {
+                return;
+            }
+        }
+
+        _ = EndAsync();
+    }
+
+    void IFrameReceiver.Receive(Frame frame)
+    {
+        switch (frame.Kind)
+        {
+            case FrameKind.Alive:
+                break;
+            case FrameKind.Closing:
+                Close();
+                break;
+            case FrameKind.Long or FrameKind.Part or FrameKind.Answer or FrameKind.Rows or FrameKind.LastRows or FrameKind.Error:
+                // An unknown call was cancelled.
+                if (Find(frame.Call) is { } call && call.Receive(frame))
+                {
+                    _undelivered?.DeliverSoon();
+                    _undelivered = call;
+                }
+
+                break;
+            default:
+                throw frame.Unexpected();
+        }
+    }
+
+    ValueTask IFrameReceiver.OnReadAsync()
+    {
+        Volatile.Write(ref _silentTicks, 0);
+        return default;
+    }
+
+    IThreadPoolWorkItem? IFrameReceiver.TakeWork() => Interlocked.Exchange(ref _undelivered, null);
+
+    private SocketCall? Add()
+    {
+        lock (_lock)
+        {
+            if (_isClosing)
+            {
+                return null;
+            }
+
+            while (++_lastNumber == 0 || _calls.ContainsKey(_lastNumber)) { }
+
+            // The node is silent while it has no calls. But a new call is no sign of life if earlier ones have just timed out.
+            if (!_isWatched)
+            {
+                _isWatched = true;
+                ThreadPool.UnsafeQueueUserWorkItem(static connection => _ = connection.WatchAsync(), this, preferLocal: false);
+            }
+
+            return _calls[_lastNumber] = new(this, _lastNumber);
+        }
+    }
+
+    private SocketCall? Find(uint number)
+    {
+        lock (_lock)
+        {
+            return _calls.GetValueOrDefault(number);
+        }
+    }
+
+    /// <returns>False if the call has already ended.</returns>
+    private bool Remove(SocketCall call)
+    {
+        lock (_lock)
+        {
+            if (!_calls.Remove(call.Number))
+            {
+                return false;
+            }
+
+            if (!_isClosing || _calls.Count > 0)
+            {
+                return true;
+            }
+        }
+
+        _ = EndAsync();
+        return true;
+    }
+
+    private void Send(Frame frame)
+    {
+        _writer.Post(frame);
+        _writer.Flush();
+    }
+
+    private async Task EndAsync()
+    {
+        await _writer.CloseAsync().ConfigureAwait(false);
+        _socket.Abort();
+    }
+
+    /// <summary>
+    /// Counts the ticks at which calls wait and nothing has arrived. It does not measure time, and each tick queues behind the reading of
+    /// the socket: otherwise a debugger or a blocked thread pool in this process would look like a dead node.
+    /// </summary>
+    private async Task WatchAsync()
+    {
+        while (true)
+        {
+            await Task.Delay(_tick).ConfigureAwait(false);
+            await Task.Yield();
+            lock (_lock)
+            {
+                if (_calls.Count == 0)
+                {
+                    _isWatched = false;
+                    return;
+                }
+            }
+
+            if (Interlocked.Increment(ref _silentTicks) * _tick >= _limits.SilenceMax)
+            {
+                _socket.Abort();
+            }
+        }
+    }
+
+    private async Task ReadAsync()
+    {
+        Exception? cause = null;
+        try
+        {
+            await FrameReader.RunAsync(_socket, this).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            // The callers get it. Whatever it is, they would otherwise wait until their timeouts.
+            cause = e;
+        }
+
+        SocketCall[] lost;
+        lock (_lock)
+        {
+            (_isClosing, lost) = (true, [.. _calls.Values]);
+            _calls.Clear();
+        }
+
+        var reason =
+            _silentTicks * _tick >= _limits.SilenceMax ? "it does not respond"
+            : cause is not null ? cause.GetBaseException().Message
+            : $"it has closed the connection. {_socket.CloseStatusDescription}".TrimEnd();
+        _socket.Dispose();
+        _undelivered?.DeliverSoon();
+        foreach (var call in lost)
+        {
+            call.Lose(NodeFailure.Unreachable(_server, reason, mayBeDone: true, cause));
+        }
+    }
+
+    private sealed class SocketCall(CallConnection connection, uint number) : PendingCall(TaskCreationOptions.None), IThreadPoolWorkItem
+    {
+        // Ends the sending of a long call. It has no timer, and is not disposed, because other threads may cancel it late.
+        private volatile CancellationTokenSource? _upload;
+        private MessageBuffer? _message;
+
+        private bool _isAnswered;
+        private bool _isWaiting = true;
+
+        public uint Number => number;
+
+        public async Task UploadAsync(ReadOnlyMemory<byte> message)
+        {
+            var upload = _upload = new();
+            try
+            {
+                await connection._writer.WriteAsync(FrameKind.Call, number, message, upload.Token).ConfigureAwait(false);
+                connection._writer.Flush();
+            }
+            catch (OperationCanceledException)
+            {
+                // The caller has cancelled the call, or the node has rejected it for its size.
+            }
+        }
+
+        /// <returns>Whether the caller's wait for the answer can end.</returns>
+        public bool Receive(Frame frame)
+        {
+            switch (frame.Kind)
+            {
+                case FrameKind.Long when _message is null:
+                    _message =
+                        frame.ByteCount <= connection._limits.MessageBytesMax
+                            ? new(frame.ByteCount)
+                            : throw new InvalidDataException("A message is too long.");
+                    return false;
+                case FrameKind.Part when _message is not null:
+                    _message.Add(frame.Payload);
+                    return false;
+                case FrameKind.Error:
+                    Failed(NodeFailure.Of(connection._server, CallCodec.ReadError(frame.Payload)));
+                    _upload?.Cancel();
+                    connection.Remove(this);
+                    return true;
+                case FrameKind.Answer when !_isAnswered:
+                    using (var whole = Complete(frame))
+                    {
+                        var answer = CallCodec.ReadAnswer(whole is null ? frame.Payload : whole.Bytes);
+                        _isAnswered = true;
+                        Answered(answer);
+                        _ = !answer.HasMoreRows && connection.Remove(this);
+                    }
+
+                    return true;
+                case FrameKind.Rows or FrameKind.LastRows when _isAnswered:
+                    RowsArrived(Complete(frame) ?? MessageBuffer.Of(frame.Payload), isLast: frame.Kind == FrameKind.LastRows);
+                    _ = frame.Kind == FrameKind.LastRows && connection.Remove(this);
+                    return false;
+                default:
+                    throw frame.Unexpected();
+            }
+        }
+
+        public void Lose(NodeFailure failure)
+        {
+            Failed(failure);
+            DeliverSoon();
+        }
+
+        public void DeliverSoon() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+
+        public void Execute()
+        {
+            StopWaiting();
+            Deliver();
+        }
+
+        public override void Dispose()
+        {
+            StopWaiting();
+            _upload?.Cancel();
+            if (connection.Remove(this))
+            {
+                connection.Send(new(FrameKind.Cancel, number, []));
+            }
+        }
+
+        protected override void Grant(int bytes) => connection.Send(Frame.OfByteCount(FrameKind.Credit, number, bytes));
+
+        /// <summary>Returns the long message that a frame ends; null if the frame is a whole message.</summary>
+        private MessageBuffer? Complete(Frame last)
+        {
+            (var whole, _message) = (_message, null);
+            whole?.Add(last.Payload);
+            return whole;
+        }
+
+        private void StopWaiting()
+        {
+            if (Interlocked.Exchange(ref _isWaiting, false))
+            {
+                Interlocked.Decrement(ref connection._waitingCount);
+            }
+        }
+    }
+}

@@ -1,0 +1,123 @@
+using DistDb.Data.Calls;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Calls;
+
+/// <summary>
+/// A call on its node, from its arrival to its last row. It has what an HTTP request has: a place among the node's requests, memory, and an
+/// end with its token (ADR 42). Only <see cref="Cancel"/>, <see cref="End"/> and <see cref="Grant"/> are thread safe.
+/// </summary>
+[System.Diagnostics.CodeAnalysis.SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and others may use it late.")]
+internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposable
+{
+    private static readonly object _released = new();
+
+    private readonly Gate.Slot _slot;
+    private readonly CancellationTokenSource _stop = new();
+
+    // Null, the failure that has ended the call, or _released. It changes only once.
+    private object? _state;
+    private long _creditBytes = Frame.WindowBytes;
+    private TaskCompletionSource? _granted;
+
+    /// <summary>Admits a call.</summary>
+    /// <param name="access">The client's permissions.</param>
+    /// <param name="shownToken">The client's token as sent, or null.</param>
+    /// <exception cref="RequestRejectedException">The node has too many requests.</exception>
+    public RunningCall(ClientAccess access, string? shownToken, Gates gates, MemoryBudget budget, Authority authority)
+    {
+        _slot = gates.Requests.Enter(access.Share);
+        (Access, ShownToken, Caller) = (access with { Watch = this }, shownToken, access.Caller);
+        (Memory, Authority) = (budget.Open(access.Share), authority);
+        authority.Watch(this);
+    }
+
+    public ClientAccess Access { get; }
+
+    /// <summary>The client's token as sent, or null.</summary>
+    public string? ShownToken { get; }
+
+    public Caller Caller { get; }
+
+    public Authority Authority { get; }
+
+    /// <summary>The reservation for its statements and results.</summary>
+    public MemoryReservation Memory { get; }
+
+    /// <summary>Cancelled when the client needs nothing more of the call, or its token has ended.</summary>
+    public CancellationToken Stopped => _stop.Token;
+
+    /// <summary>Why the node has ended it; null if it has not.</summary>
+    public Failure? Refusal => Volatile.Read(ref _state) as Failure;
+
+    /// <summary>Stops it without waiting. The call does not continue on this thread.</summary>
+    public void Cancel() => _ = _stop.CancelAsync();
+
+    public void End(Failure reason)
+    {
+        if (Interlocked.CompareExchange(ref _state, reason, null) is null)
+        {
+            Cancel();
+        }
+    }
+
+    /// <summary>Must precede each message, so that nothing is sent that was read after the token's end.</summary>
+    /// <exception cref="OperationCanceledException">The token has ended.</exception>
+    public void Check()
+    {
+        if (Volatile.Read(ref _state) is null && Authority.Check(Caller) is { } refusal)
+        {
+            End(refusal);
+        }
+
+        ThrowIfEnded(Refusal);
+    }
+
+    public void Release()
+    {
+        Check();
+        ThrowIfEnded(Interlocked.CompareExchange(ref _state, _released, null));
+    }
+
+    /// <summary>Lets the node send more bytes of rows.</summary>
+    public void Grant(int bytes)
+    {
+        Interlocked.Add(ref _creditBytes, bytes);
+        _ = Interlocked.Exchange(ref _granted, null)?.TrySetResult();
+    }
+
+    /// <summary>Counts sent bytes of rows, and waits until the client has room for more.</summary>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async ValueTask SpendAsync(int bytes, CancellationToken cancellation)
+    {
+        Interlocked.Add(ref _creditBytes, -bytes);
+        while (Volatile.Read(ref _creditBytes) <= 0)
+        {
+            var granted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _ = Interlocked.Exchange(ref _granted, granted);
+            if (Volatile.Read(ref _creditBytes) <= 0)
+            {
+                await granted.Task.WaitAsync(cancellation).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Gives its place and its memory back. Call it exactly once.</summary>
+    public void Dispose()
+    {
+        Authority.Forget(this);
+        Memory.Dispose();
+        _slot.Dispose();
+    }
+
+    private static void ThrowIfEnded(object? state)
+    {
+        if (state is Failure ended)
+        {
+            throw new OperationCanceledException(ended.Detail);
+        }
+    }
+}

@@ -1,0 +1,317 @@
+using DistDb.Data.Core;
+using DistDb.Master;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Sessions;
+
+/// <summary>What has become of some <see cref="TransactionSteps"/>.</summary>
+/// <param name="State">The transaction's state: <c>open</c>, <c>committed</c>, <c>rolled_back</c> or <c>unknown</c>.</param>
+/// <param name="Failure">The error; null if all steps have succeeded.</param>
+internal sealed record TransactionOutcome(string State, Failure? Failure = null)
+{
+    /// <summary>The results of the statements, if all have succeeded.</summary>
+    public IReadOnlyList<StatementResult> Results { get; init; } = [];
+
+    /// <summary>The log index that the results reflect.</summary>
+    public long Index { get; init; }
+
+    /// <summary>The new counters of the client's connection; null if it has none, or they are unchanged.</summary>
+    public SessionCounters? Counters { get; init; }
+
+    /// <summary>The transaction's node cannot be reached. It may have executed a commit before it failed.</summary>
+    /// <param name="why">A sentence for the client.</param>
+    public static TransactionOutcome WithoutOwner(TransactionSteps steps, string why)
+    {
+        var (code, state, advice) = steps.EndsWithCommit
+            ? (FailureCode.OutcomeUnknown, "unknown", "was committed or rolled back; check before you run it again")
+            : (FailureCode.TransactionLost, "rolled_back", "was rolled back, unless you sent its commit; run it again from the beginning");
+        return new(state, new(code, $"{why} The transaction {advice}."));
+    }
+}
+
+/// <summary>
+/// Begins interactive transactions and executes their steps, whether these have arrived as JSON or as calls of the provider. Thread safe.
+/// </summary>
+internal sealed class TransactionService(ClusterNode node, SchemaGate schema, StreamStore store, StreamTokenSigner seal)
+{
+    /// <summary>
+    /// Begins a transaction without executing its statements. If its client does not receive the id, the caller must dispose the
+    /// transaction, because the client cannot end it.
+    /// </summary>
+    /// <returns>The transaction, and its id for the client.</returns>
+    /// <exception cref="RequestRejectedException">It was not begun.</exception>
+    public async Task<(KeptTransaction Kept, string Id)> BeginAsync(
+        TransactionSteps steps,
+        ClientAccess access,
+        CancellationToken cancellation
+    )
+    {
+        var options = OptionsOf(access, steps.Begin!);
+        if (steps.Begin!.Schema && !schema.IsOpenTo(options.Client!))
+        {
+            throw new RequestRejectedException(
+                FailureCode.NotMaster,
+                $"A transaction that changes the schema must begin on the master: node {node.Master} at "
+                    + $"{schema.MasterAddress}. Nothing was done; send the request there."
+            );
+        }
+
+        var transaction = node.OpenTransaction(options, out var failure) ?? throw new RequestRejectedException(failure!);
+        try
+        {
+            var limit = node.TimeoutOf(steps.Timeout, options.Token);
+            failure = await transaction.BeginAsync(limit, isStatementNext: steps.Statements.Count > 0, cancellation).ConfigureAwait(false);
+            var kept = failure is null ? new KeptTransaction(transaction) : throw new RequestRejectedException(failure);
+            store.Keep(kept);
+            return (kept, seal.Write(new(node.Id, kept.Id, 0)));
+        }
+        catch
+        {
+            transaction.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Reads the id that a client has sent. If it names another node, the caller forwards the request there.</summary>
+    /// <exception cref="RequestRejectedException">No node of this cluster has created it.</exception>
+    public StreamId ReadId(string id) =>
+        seal.Read(id)
+        ?? throw new RequestRejectedException(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done.");
+
+    /// <summary>
+    /// Names this node in a request that it forwards: the transaction's id, signed with this node instead of the owner. Clients never get it.
+    /// </summary>
+    public string ViaFor(StreamId transaction) => seal.Write(transaction with { Node = node.Id });
+
+    /// <summary>Finds a transaction of this node.</summary>
+    /// <param name="via">The result of <see cref="ViaFor"/> if another node has forwarded the request; otherwise null.</param>
+    /// <returns>The transaction, and the steps with the node to which the client has sent them.</returns>
+    /// <exception cref="RequestRejectedException">It is gone, or belongs to another token.</exception>
+    public (KeptTransaction Kept, TransactionSteps Steps) Find(StreamId id, string? via, TransactionSteps steps, ClientAccess access) =>
+        store.Find(id.Id) is { } kept && kept.Transaction.Options.Token?.Id == access.Token?.Id
+            ? (kept, steps with { Via = via is not null && seal.Read(via) is { } relay && relay.Id == id.Id ? relay.Node : node.Id })
+            : throw new RequestRejectedException(
+                FailureCode.NoSuchTransaction,
+                "The node no longer has this transaction: it ended a while ago, or the node was restarted "
+                    + "and the transaction was rolled back. Begin a new one."
+            );
+
+    /// <summary>Waits for the transaction's earlier requests, and executes the steps of this one.</summary>
+    /// <param name="memory">The request's reservation, which the caller keeps until it has sent the results.</param>
+    /// <exception cref="RequestRejectedException">A statement begins or ends a transaction.</exception>
+    public async Task<TransactionOutcome> RunAsync(
+        KeptTransaction kept,
+        TransactionSteps steps,
+        ClientAccess access,
+        MemoryReservation memory,
+        CancellationToken cancellation
+    )
+    {
+        await kept.Gate.WaitAsync(cancellation).ConfigureAwait(false);
+        try
+        {
+            List<StatementResult> results = [];
+            var failed = FindRefusal(kept, steps);
+            if (failed is null && !steps.IsKeepAlive && kept is { IsRolledBack: false, CommittedIndex: null })
+            {
+                (kept.Counters, kept.Transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
+                failed = await ExecuteAsync(kept, steps, results, memory, cancellation).ConfigureAwait(false)
+                    ?? await EndAsync(kept, steps, access).ConfigureAwait(false);
+            }
+
+            return failed is null
+                ? new(kept.State)
+                {
+                    Results = results,
+                    Index = kept.CommittedIndex ?? node.AcknowledgedOf(kept.Transaction.Options.Database).Value,
+                    Counters = steps.Counters is null ? null : kept.Counters,
+                }
+                : failed with
+                {
+                    Failure = schema.Explain(failed.Failure!),
+                };
+        }
+        finally
+        {
+            kept.UsedAtMs = Environment.TickCount64;
+            kept.Gate.Release();
+        }
+    }
+
+    /// <summary>Checks that the transaction has not ended, unless the steps only repeat its end. Also notes a sign of life.</summary>
+    private static TransactionOutcome? FindRefusal(KeptTransaction kept, TransactionSteps steps)
+    {
+        var transaction = kept.Transaction;
+        if (kept.CommittedIndex is { } index && steps is not { EndsWithCommit: true, Statements.Count: 0 })
+        {
+            return new(
+                kept.State,
+                new(FailureCode.NoSuchTransaction, $"The transaction was already committed in entry {index}. Nothing was done.")
+            );
+        }
+
+        if (kept.IsRolledBack && !steps.EndsWithRollback)
+        {
+            return new(
+                kept.State,
+                transaction.Loss ?? new(FailureCode.NoSuchTransaction, "The transaction was rolled back. Nothing was done.")
+            );
+        }
+
+        if (!steps.IsKeepAlive)
+        {
+            return null;
+        }
+
+        transaction.KeepAlive();
+        return transaction.Loss is { } loss ? new(loss.Code == FailureCode.OutcomeUnknown ? "unknown" : "rolled_back", loss) : null;
+    }
+
+    private static bool IsWorthRepeating(Failure failure) =>
+        failure.Code
+            is FailureCode.NotMaster
+                or FailureCode.Overloaded
+                or FailureCode.NoQuorum
+                or FailureCode.NotReady
+                or FailureCode.Repairing;
+
+    /// <returns>Null unless a statement has failed.</returns>
+    private async Task<TransactionOutcome?> ExecuteAsync(
+        KeptTransaction kept,
+        TransactionSteps steps,
+        List<StatementResult> results,
+        MemoryReservation memory,
+        CancellationToken cancellation
+    )
+    {
+        var transaction = kept.Transaction;
+        var limit = node.TimeoutOf(steps.Timeout, transaction.Options.Token);
+        foreach (var statement in steps.Statements)
+        {
+            if (
+                TransactionControl.Parse(statement.Sql) is
+                { Verb: TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback }
+            )
+            {
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    $"Statement {results.Count} begins or ends a transaction; use \"commit\": true or "
+                        + "\"rollback\": true instead. The previous statements were executed, and the transaction is "
+                        + "still open."
+                );
+            }
+
+            var outcome = await transaction
+                .RunAsync(statement with { Counters = kept.Counters }, limit, memory, cancellation)
+                .ConfigureAwait(false);
+            kept.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? kept.Counters;
+            if (outcome.Failure is { } failure)
+            {
+                if (steps.Begin is not null && IsWorthRepeating(failure))
+                {
+                    // The client sends the whole request again, and this transaction must not keep the turn meanwhile.
+                    transaction.Dispose();
+                }
+
+                kept.IsRolledBack = transaction.IsOver;
+                return new(kept.State, failure with { StatementIndex = results.Count })
+                {
+                    Counters = steps.Counters is null ? null : kept.Counters,
+                };
+            }
+
+            results.Add(outcome.Result!);
+        }
+
+        return null;
+    }
+
+    /// <summary>Commits or rolls back, if the steps end so.</summary>
+    /// <returns>Null unless the commit has failed.</returns>
+    private async Task<TransactionOutcome?> EndAsync(KeptTransaction kept, TransactionSteps steps, ClientAccess access)
+    {
+        var transaction = kept.Transaction;
+        if (steps.EndsWithRollback)
+        {
+            transaction.Dispose();
+            kept.IsRolledBack = true;
+        }
+
+        if (!steps.EndsWithCommit)
+        {
+            return null;
+        }
+
+        _ = access.BeginChange();
+
+        // Wait even if the client disconnects, because a repeated commit must get this result.
+        var limit = node.TimeoutOf(steps.Timeout, transaction.Options.Token);
+        var result = await transaction.CommitAsync(steps.Id, limit, CancellationToken.None).ConfigureAwait(false);
+        if (result is WriteResult.NotDone { Failure: var failure })
+        {
+            kept.IsRolledBack = transaction.IsOver && failure.Code != FailureCode.OutcomeUnknown;
+            return new(transaction.IsOver && !kept.IsRolledBack ? "unknown" : kept.State, failure);
+        }
+
+        var done = (WriteResult.Done)result;
+        kept.CommittedIndex = done.Index.Value;
+        if (transaction.Options.MayRenumberRows && StatementResult.CountersAfter(done.Results) is { } final)
+        {
+            // Its rows may have got other ids than at first.
+            kept.Counters = kept.Counters with { LastInsertRowid = final.LastInsertRowid };
+        }
+
+        return null;
+    }
+
+    private TransactionOptions OptionsOf(ClientAccess access, BeginTransactionRequest request)
+    {
+        if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
+        {
+            throw StrictJson.Bad($"\"{request.Database}\" is not a valid database name. Nothing was done.");
+        }
+
+        access.Require(database);
+        var mode = request.Mode
+            ?? throw StrictJson.Bad(
+                $"Unknown mode \"{request.ModeName}\"; use deferred, concurrent, immediate or read_only. Nothing was done."
+            );
+        if (mode == TransactionMode.ReadOnly && (request.Schema || !request.ForeignKeys))
+        {
+            throw StrictJson.Bad(
+                "\"schema\": true and \"foreign_keys\": false are valid only for transactions that can write, not for "
+                    + "the mode read_only. Nothing was done."
+            );
+        }
+
+        if (request.LocksAtFirstWrite && mode != TransactionMode.Deferred)
+        {
+            throw StrictJson.Bad("\"lock_at_first_write\": true is valid only for the mode deferred. Nothing was done.");
+        }
+
+        var limits = node.TransactionLimits;
+        var duration =
+            request.DurationMs is { } ms ? TimeSpan.FromMilliseconds(ms)
+            : request.KeepsAlive ? new[] { limits.Lifetime, limits.Timeout }.Max()
+            : (TimeSpan?)null;
+        var durationMax = new[] { limits.Lifetime, limits.Timeout, node.TimeoutOf(duration, access.Token) }.Max();
+        return new()
+        {
+            Database = database.Value,
+            Duration = duration > durationMax ? durationMax : duration,
+            Mode = mode,
+            WithoutForeignKeys = !request.ForeignKeys,
+            HidesIds = !request.LastInsertId,
+            LocksAtFirstWrite = request.LocksAtFirstWrite,
+            MinIndex = new(request.MinIndex),
+            IsStrong = request.IsStrong,
+            Client = access.Client,
+            Token = access.Token,
+        };
+    }
+}
