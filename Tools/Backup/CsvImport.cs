@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Tools.Client;
 
@@ -11,18 +12,14 @@ namespace DistDb.Tools.Backup;
 /// </summary>
 internal sealed class CsvImport(ClusterConnection cluster, string database, string table, string path, char separator)
 {
-    /// <summary>Characters of row data per request: far below a node's limit, but enough to make the overhead per request small.</summary>
-    private const int BatchChars = 1 << 20;
-
-    /// <summary>SQLite's default limit; some builds raise it.</summary>
-    private const int ParametersMax = 32_766;
-
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(30);
 
     private readonly string _id = Guid.NewGuid().ToString("n");
     private int _step;
 
-    private string Draft => SqlName.Quote($"{table}_import_{_id[..8]}");
+    private string DraftName => $"{table}_import_{_id[..8]}";
+
+    private string Draft => SqlName.Quote(DraftName);
 
     /// <summary>Enough for a file of many gigabytes.</summary>
     public static TimeSpan DefaultStatementTimeout { get; } = TimeSpan.FromHours(1);
@@ -36,6 +33,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     /// <returns>The number of imported rows.</returns>
     /// <exception cref="InvalidDataException">The file is not valid CSV.</exception>
     /// <exception cref="NodeException">The import failed.</exception>
+    /// <exception cref="ToolException">The rows could not be sent.</exception>
     public async Task<long> RunAsync(Action<long> onProgress, CancellationToken cancellation)
     {
         var columns = ReadColumns();
@@ -140,31 +138,43 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         using var text = Utf8Text.Open(path);
         var reader = new CsvReader(text, separator);
         _ = ReadHeader(reader);
-        var places = $"({string.Join(",", Enumerable.Repeat("?", columns.Count))})";
-        var count = 0L;
-        while (true)
+        await using var connection = new DistDbConnection(
+            new DistDbConnectionStringBuilder { Database = database }.ConnectionString,
+            cluster.CreateProviderCluster(_timeout)
+        );
+        await connection.OpenAsync(cancellation);
+        using var copy = new DistDbBulkCopy(connection)
         {
-            var values = new List<SqlValue>();
-            var chars = 0;
-            while (chars < BatchChars && values.Count + columns.Count <= ParametersMax && ReadRow(reader, columns) is { } row)
+            DestinationTableName = DraftName,
+            BulkCopyTimeout = (int)Math.Ceiling(StatementTimeout.TotalSeconds),
+            NotifyAfter = 1,
+        };
+        copy.DistDbRowsCopied += (_, _) => onProgress(((FileStream)text.BaseStream).Position);
+        try
+        {
+            await copy.WriteAsync(columns.ConvertAll(column => column.Name), ReadAsync, cancellation);
+            return copy.RowsCopied;
+        }
+        catch (DistDbException e)
+        {
+            // The provider's advice names the rows that it has written, but those are only in the temporary table.
+            e.Advice = "No rows were imported.";
+            throw new ToolException(e.Message, ExitCode.Failure);
+        }
+        finally
+        {
+            connection.Cluster.Network.Close();
+        }
+
+        ValueTask<bool> ReadAsync(List<SqlValue> values, CancellationToken _)
+        {
+            var row = ReadRow(reader, columns);
+            for (var i = 0; i < row?.Count; i++)
             {
-                for (var i = 0; i < row.Count; i++)
-                {
-                    chars += row[i]?.Length ?? 0;
-                    values.Add(Convert(columns[i], row[i], reader.Line));
-                }
+                values.Add(Convert(columns[i], row[i], reader.Line));
             }
 
-            if (values.Count == 0)
-            {
-                return count;
-            }
-
-            var rows = values.Count / columns.Count;
-            count += rows;
-            var insert = $"INSERT INTO {Draft} VALUES {string.Join(",", Enumerable.Repeat(places, rows))}";
-            await DoAsync(NodeRequest.Exec(insert, [.. values]), cancellation);
-            onProgress(((FileStream)text.BaseStream).Position);
+            return new(row is not null);
         }
     }
 

@@ -115,6 +115,24 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
     }
 
     [Fact]
+    public async Task Bulk_copy_example_works()
+    {
+        await using var connection = new DistDbConnection(Here("Servers=http://localhost:8080"));
+        await connection.OpenAsync();
+        await connection.ExecuteAsync("DROP TABLE IF EXISTS notes; CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)");
+        await using var reader = await connection.ExecuteReaderAsync(
+            "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 12000) SELECT 'hello' AS text FROM n"
+        );
+
+        using var copy = new DistDbBulkCopy(connection) { DestinationTableName = "notes", NotifyAfter = 10_000 };
+        copy.DistDbRowsCopied += (_, progress) => Console.WriteLine($"{progress.RowsCopied} rows");
+        await copy.WriteToServerAsync(reader);
+
+        Console.ToString().Should().Be("12000 rows\n");
+        (await connection.ExecuteScalarAsync<int>("SELECT count(*) FROM notes WHERE text = 'hello'")).Should().Be(12_000);
+    }
+
+    [Fact]
     public async Task Dapper_example_works()
     {
         (await _cluster.Master.ExecAsync("DROP TABLE IF EXISTS notes")).IsOk.Should().BeTrue();
