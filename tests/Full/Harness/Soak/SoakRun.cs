@@ -27,6 +27,7 @@ internal sealed class SoakRun : IAsyncDisposable
     private readonly SoakContext _context;
     private readonly LongWriter _longWriter;
     private readonly OfflineClients _offline;
+    private readonly ProviderClients _provider;
 
     private SoakRun(SoakOptions options, Arena arena)
     {
@@ -49,6 +50,7 @@ internal sealed class SoakRun : IAsyncDisposable
         _lanes.Add(Lane(new SetWorkload(), new OwnDatabases("Set", _context)));
         _longWriter = new(_context, random.Next());
         _offline = new(_context);
+        _provider = new(_context);
         _lanes.Add(new TransactionLane(_context, random.Next()));
 
         Lane<TState, TCall> Lane<TState, TCall>(Workload<TState, TCall> workload, IDatabaseProvider housing)
@@ -156,6 +158,7 @@ internal sealed class SoakRun : IAsyncDisposable
         await CreateAsync(LongWriter.Database, LongWriter.Schema);
         await CreateAsync(TransactionLane.Database, ListSql.Schema);
         await CreateAsync(OfflineClients.Database, OfflineClients.Schema);
+        await CreateAsync(ProviderClients.Database, ProviderClients.Schema);
         foreach (var database in _options.Databases)
         {
             if (database != "main")
@@ -216,6 +219,7 @@ internal sealed class SoakRun : IAsyncDisposable
                 .Select(l => Task.Run(() => l.RunAsync(clientsEnd.Token)))
                 .Append(_longWriter.RunAsync(clientsEnd.Token))
                 .Append(_offline.RunAsync(clientsEnd.Token))
+                .Append(_provider.RunAsync(clientsEnd.Token))
         );
         faultsEnd.CancelAfter(duration);
         var faults = _nemesis.RunAsync(faultsEnd.Token);
@@ -260,6 +264,7 @@ internal sealed class SoakRun : IAsyncDisposable
         try
         {
             await _offline.CheckAsync();
+            await _provider.CheckAsync();
 
             // A file that was modified shortly before the end may still be damaged, so wait until the cluster itself reports identical
             // replicas.
