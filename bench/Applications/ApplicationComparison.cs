@@ -17,7 +17,7 @@ internal sealed class ApplicationComparison(
 {
     /// <summary>Explains the table.</summary>
     public const string Legend =
-        "Processor times, retries and round trips are per transaction. The client's time includes the proxies. All invariants held.";
+        "Processor times and retries are per transaction. The client's time includes the proxies. All invariants held.";
 
     /// <summary>All workloads.</summary>
     public static IReadOnlyList<Application> All { get; } =
@@ -31,18 +31,18 @@ internal sealed class ApplicationComparison(
     public async Task<IReadOnlyList<ApplicationSample>> RunAsync(Func<string, string> folderOf, CancellationToken cancellation)
     {
         await using var network = new DelayedNetwork(roundTrip);
-        await using var distDb = new DistDbPeer(folderOf("distdb")) { Route = network.ForNodes };
-        await using var postgres = new PostgresPeer(folderOf("postgresql")) { Route = network.ForNodes };
+        await using var distDb = new DistDbPeer(folderOf("distdb")) { Route = network.Route };
+        await using var postgres = new PostgresPeer(folderOf("postgresql")) { Route = network.Route };
         await Console.Error.WriteLineAsync("starting distdb and postgresql");
         await Task.WhenAll(distDb.StartAsync(cancellation), postgres.StartAsync(cancellation));
         Target[] targets =
         [
-            Target.DistDb(distDb, (await distDb.PortsFromLeaderAsync(cancellation)).Select(network.ForClients), mode),
-            Target.Postgres(postgres, network.ForClients(postgres.PrimaryPort)),
+            Target.DistDb(distDb, (await distDb.PortsFromLeaderAsync(cancellation)).Select(network.Route), mode),
+            Target.Postgres(postgres, network.Route(postgres.PrimaryPort)),
         ];
         foreach (var target in targets)
         {
-            await PrepareAsync(target, network, cancellation);
+            await PrepareAsync(target, cancellation);
         }
 
         List<ApplicationSample> samples = [];
@@ -55,13 +55,13 @@ internal sealed class ApplicationComparison(
         foreach (var (round, application, clients, target) in loads)
         {
             await Console.Error.WriteLineAsync($"round {round} of {plan.Rounds}: {application.Name}, {clients} clients, {target.Name}");
-            samples.Add(await new ApplicationLoad(application, target, network).RunAsync(clients, plan.Load, cancellation));
+            samples.Add(await new ApplicationLoad(application, target).RunAsync(clients, plan.Load, cancellation));
         }
 
         return ApplicationSample.Medians(samples);
     }
 
-    private async Task PrepareAsync(Target target, DelayedNetwork network, CancellationToken cancellation)
+    private async Task PrepareAsync(Target target, CancellationToken cancellation)
     {
         await using var session = new Session(target);
         foreach (var application in applications)
@@ -71,7 +71,7 @@ internal sealed class ApplicationComparison(
             if (plan.Practice > TimeSpan.Zero)
             {
                 var practice = new LoadTime(TimeSpan.Zero, plan.Practice);
-                await new ApplicationLoad(application, target, network).RunAsync(plan.Clients.Max(), practice, cancellation);
+                await new ApplicationLoad(application, target).RunAsync(plan.Clients.Max(), practice, cancellation);
             }
         }
 

@@ -8,8 +8,7 @@ namespace DistDb.Bench.Applications;
 /// <summary>Measures a workload on one system, and checks its invariants.</summary>
 /// <param name="application">The workload; its tables must exist.</param>
 /// <param name="target">The system.</param>
-/// <param name="network">Counts the round trips; no other load may use it at the same time. Null for direct connections.</param>
-internal sealed class ApplicationLoad(Application application, Target target, DelayedNetwork? network)
+internal sealed class ApplicationLoad(Application application, Target target)
 {
     /// <summary>Whether each transaction or request opens its own connection. By default, a client keeps one.</summary>
     public bool ConnectsForEachRun { get; init; }
@@ -20,7 +19,6 @@ internal sealed class ApplicationLoad(Application application, Target target, De
     {
         await using var own = new Session(target);
         var doneBefore = application.DoneCount is null ? 0 : await ValueAsync(own, application.DoneCount);
-        var roundTripsBefore = network?.RoundTripCount;
         var started = Stopwatch.GetTimestamp();
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         end.CancelAfter(load.WarmUp + load.Measured);
@@ -29,7 +27,6 @@ internal sealed class ApplicationLoad(Application application, Target target, De
         await Task.WhenAll(running, busy, application.DisturbAsync(own, end.Token));
         cancellation.ThrowIfCancellationRequested();
 
-        var roundTrips = network?.RoundTripCount - roundTripsBefore;
         var clients = await running;
         var done = clients.Sum(client => client.Done);
         string[][] counted = application.DoneCount is { } doneCount
@@ -51,7 +48,6 @@ internal sealed class ApplicationLoad(Application application, Target target, De
         return ApplicationSample.Of(application.Name, clientCount, target.Name, perSecond, p99Ms, await busy) with
         {
             Retries = (double)clients.Sum(client => client.Retries) / done,
-            RoundTrips = (double?)roundTrips / done,
         };
 
         async Task<(long Done, double Measured, long Retries, LatencyHistogram Latencies)> RunClientAsync()

@@ -8,7 +8,6 @@ internal static class ApplicationReport
     /// <summary>Prints results, with the rate of each load's first system, which must be DistDb, divided by that of the others.</summary>
     public static void PrintTable(TextWriter output, IReadOnlyList<ApplicationSample> samples)
     {
-        string[] networkColumns = samples.Any(sample => sample.RoundTrips is not null) ? ["retries", "round trips"] : [];
         var table = new ToolTable([
             "workload",
             "clients",
@@ -18,15 +17,12 @@ internal static class ApplicationReport
             "client µs",
             "server µs",
             "p99 ms",
-            .. networkColumns,
+            "retries",
         ]);
         foreach (var load in samples.GroupBy(sample => (sample.Workload, sample.Clients)))
         {
             foreach (var sample in load)
             {
-                string[] network = sample.RoundTrips is { } trips
-                    ? [Report.Number(sample.Retries, "0.00"), Report.Number(trips, "0.0")]
-                    : [];
                 table.Add([
                     sample.Workload,
                     Report.Number(sample.Clients, "N0"),
@@ -36,7 +32,7 @@ internal static class ApplicationReport
                     Rounded(sample.ClientUs),
                     Rounded(sample.ServerUs),
                     Report.Number(sample.P99Ms, "0.0"),
-                    .. network,
+                    Report.Number(sample.Retries, "0.00"),
                 ]);
             }
         }

@@ -1,4 +1,3 @@
-using System.Text.Json.Serialization;
 using DistDb.Bench.Compare;
 
 namespace DistDb.Bench.Applications;
@@ -24,10 +23,6 @@ internal sealed record ApplicationSample(
     /// <summary>Repeated attempts per transaction.</summary>
     public double Retries { get; init; }
 
-    /// <summary>Round trips between client and server per transaction, including retries; null if the connections are direct.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public double? RoundTrips { get; init; }
-
     /// <summary>Creates a sample, and divides the processor time among the operations.</summary>
     public static ApplicationSample Of(string workload, int clients, string system, double perSecond, double p99Ms, ProcessorLoad busy) =>
         new(workload, clients, system, perSecond, p99Ms, busy.ClientCores * 1e6 / perSecond, busy.ServerCores * 1e6 / perSecond);
@@ -46,7 +41,6 @@ internal sealed record ApplicationSample(
             ClientUs = MedianOf(sample => sample.ClientUs),
             ServerUs = MedianOf(sample => sample.ServerUs),
             Retries = MedianOf(sample => sample.Retries),
-            RoundTrips = rounds[0].RoundTrips is null ? null : MedianOf(sample => sample.RoundTrips!.Value),
         };
 
         double MedianOf(Func<ApplicationSample, double> value) => Comparison.MedianOf(rounds.Select(value));

@@ -13,13 +13,12 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
 
     private readonly TimeSpan _delay;
     private readonly CancellationTokenSource _stop = new();
-    private readonly ConcurrentDictionary<(int Port, bool IsForClients), int> _proxies = [];
+    private readonly ConcurrentDictionary<int, int> _proxies = [];
     private readonly ConcurrentBag<Task> _tasks = [];
 
     // The delay is constant, so the order of arrival is also the order of delivery.
     private readonly BlockingCollection<(long Arrived, Action Deliver)> _inTransit = [];
     private readonly Task _delivering;
-    private long _roundTripCount;
 
     /// <param name="roundTrip">The time that each proxy adds to a request and its response.</param>
     public DelayedNetwork(TimeSpan roundTrip)
@@ -28,14 +27,8 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
         _delivering = Task.Factory.StartNew(DeliverAll, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
-    /// <summary>How often a server has begun to respond to a client. Links between nodes do not count.</summary>
-    public long RoundTripCount => Interlocked.Read(ref _roundTripCount);
-
-    /// <summary>Returns the port through which clients reach a server's port.</summary>
-    public int ForClients(int port) => _proxies.GetOrAdd((port, true), Listen);
-
-    /// <summary>Returns the port through which other nodes reach a server's port.</summary>
-    public int ForNodes(int port) => _proxies.GetOrAdd((port, false), Listen);
+    /// <summary>Returns the port of the proxy for a server's port.</summary>
+    public int Route(int port) => _proxies.GetOrAdd(port, Listen);
 
     public async ValueTask DisposeAsync()
     {
@@ -57,14 +50,14 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
 
     private static bool IsClosed(Exception e) => e is SocketException or OperationCanceledException or ObjectDisposedException;
 
-    private int Listen((int Port, bool IsForClients) target)
+    private int Listen(int target)
     {
         var port = FreePorts.Find(1);
-        _tasks.Add(AcceptAllAsync(port, target.Port, target.IsForClients));
+        _tasks.Add(AcceptAllAsync(port, target));
         return port;
     }
 
-    private async Task AcceptAllAsync(int port, int target, bool isCounted)
+    private async Task AcceptAllAsync(int port, int target)
     {
         using var listener = new TcpListener(IPAddress.Loopback, port);
         listener.Start();
@@ -72,7 +65,7 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
         {
             while (true)
             {
-                _tasks.Add(ForwardAsync(await listener.AcceptSocketAsync(_stop.Token), target, isCounted));
+                _tasks.Add(ForwardAsync(await listener.AcceptSocketAsync(_stop.Token), target));
             }
         }
         catch (OperationCanceledException)
@@ -81,16 +74,14 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
         }
     }
 
-    private async Task ForwardAsync(Socket client, int target, bool isCounted)
+    private async Task ForwardAsync(Socket client, int target)
     {
         var server = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        var hasRequest = false;
         try
         {
             client.NoDelay = true;
             await server.ConnectAsync(IPAddress.Loopback, target, _stop.Token);
-            var requests = PumpAsync(client, server, () => Volatile.Write(ref hasRequest, true));
-            await Task.WhenAll(requests, PumpAsync(server, client, CountResponse));
+            await Task.WhenAll(PumpAsync(client, server), PumpAsync(server, client));
         }
         catch (Exception e) when (IsClosed(e))
         {
@@ -98,25 +89,16 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
             client.Dispose();
             server.Dispose();
         }
-
-        void CountResponse()
-        {
-            if (isCounted && Interlocked.Exchange(ref hasRequest, false))
-            {
-                Interlocked.Increment(ref _roundTripCount);
-            }
-        }
     }
 
     /// <summary>Forwards data in one direction. When the sender closes its connection, closes the receiver's.</summary>
-    private async Task PumpAsync(Socket from, Socket to, Action onData)
+    private async Task PumpAsync(Socket from, Socket to)
     {
         var buffer = new byte[ChunkBytes];
         try
         {
             while (await from.ReceiveAsync(buffer, _stop.Token) is > 0 and var count)
             {
-                onData();
                 var chunk = buffer[..count];
                 _inTransit.Add((Stopwatch.GetTimestamp(), () => to.Send(chunk)));
             }

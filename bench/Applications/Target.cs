@@ -67,8 +67,9 @@ internal sealed record Target(
     /// <param name="isMultiplexed">Whether Npgsql sends the commands of several clients over one connection.</param>
     public static Target Postgres(Peer servers, int port, bool isMultiplexed = false)
     {
-        // Prepared statements, because DistDb's nodes cache theirs too. Each client needs its own connection.
-        var settings = $"Host=127.0.0.1;Port={port};Username=postgres;Max Auto Prepare=64;Maximum Pool Size=500";
+        // Prepared statements, because DistDb's nodes cache theirs too. Each client needs its own connection. Resetting
+        // a pooled connection would take a third of the time of a read, and no workload needs that.
+        var settings = $"Host=127.0.0.1;Port={port};Username=postgres;Max Auto Prepare=64;Maximum Pool Size=500;No Reset On Close=true";
         settings += isMultiplexed ? ";Multiplexing=true" : "";
         return new(
             isMultiplexed ? "postgresql, multiplexing" : "postgresql",

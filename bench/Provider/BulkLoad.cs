@@ -1,5 +1,4 @@
 using System.Data;
-using System.Data.Common;
 using DistDb.Bench.Applications;
 using DistDb.Data;
 using Npgsql;
@@ -48,26 +47,8 @@ internal sealed class BulkLoad : Application
 
     private static async Task LoadDistDbAsync(DistDbConnection connection, DataTable rows)
     {
-        const int RowsPerStatement = 200;
-        const int StatementsPerBatch = 25;
-        var sql = $"INSERT INTO {Table} VALUES {string.Join(',', Enumerable.Repeat("(?,?,?,?,?)", RowsPerStatement))}";
-        foreach (var statements in rows.AsEnumerable().Chunk(RowsPerStatement).Chunk(StatementsPerBatch))
-        {
-            await using DbBatch batch = connection.CreateBatch();
-            foreach (var statement in statements)
-            {
-                var command = batch.CreateBatchCommand();
-                command.CommandText = sql;
-                foreach (var value in statement.SelectMany(row => row.ItemArray))
-                {
-                    command.Parameters.Add(new DistDbParameter { Value = value });
-                }
-
-                batch.BatchCommands.Add(command);
-            }
-
-            await batch.ExecuteNonQueryAsync();
-        }
+        using var copy = new DistDbBulkCopy(connection) { DestinationTableName = Table };
+        await copy.WriteToServerAsync(rows);
     }
 
     private static async Task LoadPostgresAsync(NpgsqlConnection connection, DataTable rows)

@@ -97,7 +97,7 @@ internal sealed class ProviderComparison(IReadOnlyList<ProviderCase> cases, Comp
         public async Task<ApplicationSample> RunAsync(string phase, LoadTime time, CancellationToken cancellation)
         {
             await Console.Error.WriteLineAsync($"{phase}: {Application.Name}, {Callers} clients, {Target.Name}");
-            var load = new ApplicationLoad(Application, Target, network: null) { ConnectsForEachRun = true };
+            var load = new ApplicationLoad(Application, Target) { ConnectsForEachRun = true };
             return await load.RunAsync(Callers, time, cancellation);
         }
     }
