@@ -226,16 +226,24 @@ internal sealed partial class CallService(
             {
                 return await SendAsync(answer, running, output).ConfigureAwait(false);
             }
-
-            var rollback = forwarded with { Kind = CallKind.Rollback, Statements = [] };
-            _ = await proxy.ForwardAsync(rollback, id.Node, running.ShownToken, running.Stopped).ConfigureAwait(false);
-            return await LoseAsync($"The transaction belongs to node {id.Node}, and node {node.Id} has no room to pass its result on.")
-                .ConfigureAwait(false);
         }
         catch (NodeFailure e)
         {
             return e.Error ?? await LoseAsync($"The transaction belongs to node {id.Node}, and {e.Message}").ConfigureAwait(false);
         }
+
+        try
+        {
+            var rollback = forwarded with { Kind = CallKind.Rollback, Statements = [] };
+            _ = await proxy.ForwardAsync(rollback, id.Node, running.ShownToken, running.Stopped).ConfigureAwait(false);
+        }
+        catch (NodeFailure)
+        {
+            // The idle limit ends the transaction instead. This error would tell the client that its executed statements were not.
+        }
+
+        return await LoseAsync($"The transaction belongs to node {id.Node}, and node {node.Id} has no room to pass its result on.")
+            .ConfigureAwait(false);
 
         Task<CallError?> LoseAsync(string why) => SendAsync(TransactionOutcome.WithoutOwner(steps, why), begun: null, running, output);
 

@@ -184,7 +184,8 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
         var (idleTicks, closingTicks, rejectedTicks) = (0, 0, 0);
         while (await timer.WaitForNextTickAsync().ConfigureAwait(false))
         {
-            var isBusy = Interlocked.Exchange(ref _hadCalls, false) | CallCount > 0 | !Writer.IsIdle;
+            var isSending = !Writer.IsIdle;
+            var isBusy = Interlocked.Exchange(ref _hadCalls, false) | CallCount > 0 | isSending;
             (idleTicks, closingTicks) = isBusy ? (0, 0) : (idleTicks + 1, closingTicks + (_isClosing ? 1 : 0));
             if (isBusy && Writer.TryWrite(FrameKind.Alive, 0, []))
             {
@@ -197,7 +198,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
             }
 
             rejectedTicks = client.Authorize().Refusal is { Code: FailureCode.Unauthorized } ? rejectedTicks + 1 : 0;
-            var isStalled = Math.Max(rejectedTicks, Writer.LongestWait / _tick) >= StalledTicksMax;
+            var isStalled = Math.Max(isSending ? rejectedTicks : 0, Writer.LongestWait / _tick) >= StalledTicksMax;
             if (isStalled || closingTicks >= ClosingTicksMax || _fault is not null)
             {
                 socket.Abort();

@@ -117,8 +117,15 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
         CallCodec.Write(message, answer);
 
         // This copy of the rows lasts until the client has read it. It is sent even without a reservation: a write may be committed.
-        _ = message.Capacity > Frame.PayloadBytesMax && running.Memory.TryGrow(message.Capacity);
-        return SendAsync(FrameKind.Answer, message.Written, cancellation);
+        return message.Capacity > Frame.PayloadBytesMax && running.Memory.TryGrowForRead(message.Capacity)
+            ? SendReservedAsync()
+            : SendAsync(FrameKind.Answer, message.Written, cancellation);
+
+        async ValueTask SendReservedAsync()
+        {
+            await SendAsync(FrameKind.Answer, message.Written, cancellation).ConfigureAwait(false);
+            running.Memory.Shrink(message.Capacity);
+        }
     }
 
     ValueTask ICallOutput.SendAsync(ReadOnlyMemory<byte> rows, bool isLast, CancellationToken cancellation) =>

@@ -320,6 +320,17 @@ public sealed class SharedConnectionTests(SharedNode shared) : IClassFixture<Sha
             .WithMessage("*no room*rolled back*");
 
         (await cluster[0].ExecAsync("DELETE FROM t")).Text.Should().Contain("\"rows_affected\":0");
+
+        // Here the rollback fails, and its error must not be taken for that of the call.
+        await connection.CloseAsync();
+        await connection.OpenAsync();
+        calls.OnCall = null;
+        await connection.ExecuteAsync("BEGIN; INSERT INTO t VALUES (zeroblob(2000000))");
+        await connection.ExecuteAsync("SELECT 1");
+        var commit = calls.Take()[^1].Call with { Kind = CallKind.Commit, Statements = [new("SELECT a FROM t", [])] };
+        var failure = await calls.Awaiting(c => c.CallAsync(cluster[1].Address, commit, default)).Should().ThrowAsync<NodeFailure>();
+        failure.Which.Error!.TransactionState.Should().Be("unknown");
+        (await cluster[0].StrongQueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[1]]");
     }
 
     [Fact]
