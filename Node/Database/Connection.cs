@@ -26,11 +26,8 @@ internal sealed unsafe class Connection : IDisposable
     private const int StatusDeferredForeignKeys = 10;
     private const int StatusCacheSpill = 12;
 
-    /// <summary>
-    /// Maximum number of file handles of a connection: the file, its write-ahead log, and that log's index, which all connections to a file
-    /// share.
-    /// </summary>
-    internal const int HandleCountMax = 3;
+    /// <summary>A writer has the file, its write-ahead log, and that log's index, which all connections to the file share.</summary>
+    internal const int WriterHandleCount = 3;
 
     /// <summary>The operating system's EMFILE.</summary>
     private const int TooManyFiles = 24;
@@ -44,10 +41,10 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>The rest of an error message is not read. It can quote a value of any size.</summary>
     private const int ErrorBytesMax = 64 * 1024;
 
-    private static int _fileHandleCount;
-
     private GCHandle _self;
     private readonly EntryRandom? _random;
+    private readonly bool _isWriter;
+    private readonly nint _file;
     private nint _handle;
     private bool _isInspecting;
     private bool _hadLongError;
@@ -61,7 +58,8 @@ internal sealed unsafe class Connection : IDisposable
         Counters = new(this);
         Limit = new(share: forWrites ? null : Path, Runtime.Time);
         _self = GCHandle.Alloc(this);
-        Interlocked.Add(ref _fileHandleCount, HandleCountMax);
+        _isWriter = forWrites;
+        Count(1);
         try
         {
             var flags = Sqlite3.OpenNoMutex | (forWrites ? Sqlite3.OpenReadWrite | Sqlite3.OpenCreate : Sqlite3.OpenReadOnly);
@@ -71,7 +69,8 @@ internal sealed unsafe class Connection : IDisposable
                 throw StorageFailed(code);
             }
 
-            Meter = CountedVfs.MeterOf(Sqlite, _handle);
+            _file = CountedVfs.FileOf(Sqlite, _handle);
+            Meter = CountedVfs.MeterOf(_file);
             _ = Sqlite.sqlite3_extended_result_codes(_handle, 1);
             _ = Sqlite.sqlite3_busy_timeout(_handle, BusyTimeoutMs);
             _ = Sqlite.sqlite3_limit(_handle, LimitLength, DatabaseOptions.ValueBytesMax);
@@ -150,9 +149,6 @@ internal sealed unsafe class Connection : IDisposable
             throw;
         }
     }
-
-    /// <summary>Maximum number of file handles that all connections of this process use.</summary>
-    public static int FileHandleCount => Volatile.Read(ref _fileHandleCount);
 
     /// <summary>The SQLite library of this connection.</summary>
     public SqliteLibrary Library { get; }
@@ -276,17 +272,8 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Counts the changed pages that did not fit into the cache, and were written before their commit. It may overflow.</summary>
     public int SpilledPageCount => ReadStatus(StatusCacheSpill);
 
-    /// <summary>Whether the open file was deleted or replaced by another one.</summary>
-    public bool HasMoved
-    {
-        get
-        {
-            const int HasMovedOperation = 20;
-            var hasMoved = 0;
-            _ = Sqlite.sqlite3_file_control(_handle, null, HasMovedOperation, &hasMoved);
-            return hasMoved != 0;
-        }
-    }
+    /// <summary>Whether the open file was deleted or replaced by another one. Thread safe, until the connection is disposed.</summary>
+    public bool HasMoved => CountedVfs.HasMoved(_file);
 
     /// <summary>SQLite's message for the last error.</summary>
     public string ErrorMessage
@@ -646,7 +633,17 @@ internal sealed unsafe class Connection : IDisposable
         if (_self.IsAllocated)
         {
             _self.Free();
-            Interlocked.Add(ref _fileHandleCount, -HandleCountMax);
+            Count(-1);
+        }
+    }
+
+    /// <param name="change">1 when it is opened, -1 when it is closed.</param>
+    private void Count(int change)
+    {
+        FileHandles.Add(change * (_isWriter ? WriterHandleCount : WriterHandleCount - 1));
+        if (_isWriter)
+        {
+            Library.CountDatabases(change);
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
@@ -26,7 +27,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     // The open databases, the least recently used first.
     private readonly LinkedList<ReplicaDatabase> _byUse = new();
-    private readonly Dictionary<string, FileStamp> _closed = [];
+    private readonly Dictionary<string, ClosedFile> _closed = [];
 
     // The files that a thread is opening, closing, replacing or deleting. They do not count as open.
     private readonly Dictionary<string, TaskCompletionSource> _changing = [];
@@ -73,6 +74,14 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             }
         }
     }
+
+    /// <summary>Whether too many databases are open.</summary>
+    public bool HasExcess =>
+        _open.Count > Options.OpenDatabasesMax
+        || (
+            _open.Count > DatabaseOptions.OpenDatabasesMin
+            && (FileHandles.Count > Options.FileHandlesMax || SqliteLibrary.MemoryBytes > DatabaseOptions.OpenMemoryBytesMax)
+        );
 
     /// <inheritdoc cref="DatabaseSet.ByteCount"/>
     public long ByteCount(string name)
@@ -271,7 +280,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         finally
         {
             // The old file may have lost its write-ahead log. No file has this stamp, so it is not used again.
-            EndChange(name, database, database is null ? default(FileStamp) : null);
+            EndChange(name, database, database is null ? default(ClosedFile) : null);
         }
     }
 
@@ -300,7 +309,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         try
         {
             WaitForChanges();
-            RunWithoutReaders(OpenDatabases, 0, action);
+            ReadPool.RunWhileClosed([.. OpenDatabases.Select(database => database.Readers)], action);
         }
         finally
         {
@@ -338,18 +347,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    private static void RunWithoutReaders(IReadOnlyList<ReplicaDatabase> open, int first, Action action)
-    {
-        if (first < open.Count)
-        {
-            open[first].Readers.RunWhileClosed(() => RunWithoutReaders(open, first + 1, action));
-            return;
-        }
-
-        action();
-    }
-
-    private ReplicaDatabase Open(string name) => ReplicaDatabase.Open(name, PathOf(name), Options, list.HasForeignKeys(name));
+    private ReplicaDatabase Open(string name, bool isChecked = false) =>
+        ReplicaDatabase.Open(name, PathOf(name), Options, list.HasForeignKeys(name), isChecked);
 
     private DatabaseLease Lease(string name, Purpose purpose)
     {
@@ -367,7 +366,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private Task? TryLease(string name, Purpose purpose, out DatabaseLease? lease)
     {
         lease = null;
-        FileStamp? stamp;
+        ClosedFile? closed;
         using (_runtime.Enter(_lock))
         {
             if ((_changing.GetValueOrDefault(name) ?? (purpose == Purpose.Query ? _reopened : null)) is { } change)
@@ -401,20 +400,20 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 return null;
             }
 
-            stamp = _closed.TryGetValue(name, out var known) ? known : null;
+            closed = _closed.TryGetValue(name, out var known) ? known : null;
             Detach(name);
         }
 
         ReplicaDatabase? database = null;
         try
         {
-            database = OpenUnchanged(name, stamp);
+            database = OpenUnchanged(name, closed);
             lease = Lease(database, purpose, closes: purpose == Purpose.Snapshot);
             return null;
         }
         finally
         {
-            EndChange(name, database, database is null ? stamp : null);
+            EndChange(name, database, database is null ? closed : null);
         }
     }
 
@@ -435,15 +434,15 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         return new(database, () => EndLease(database, purpose, closes));
     }
 
-    private ReplicaDatabase OpenUnchanged(string name, FileStamp? stamp)
+    private ReplicaDatabase OpenUnchanged(string name, ClosedFile? closed)
     {
         var path = PathOf(name);
-        if (!File.Exists(path) || (stamp is not null && stamp != FileStamp.Of(path)))
+        if (!File.Exists(path) || (closed is { Stamp: var stamp } && stamp != FileStamp.Of(path)))
         {
             throw DatabaseFile.Damaged(path, "it was deleted, replaced or changed by another program while this node was running");
         }
 
-        var database = Open(name);
+        var database = Open(name, isChecked: closed is { HasFault: false });
         if (database.Writer.AppliedIndex < list.PositionOf(name))
         {
             database.Dispose();
@@ -490,16 +489,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     {
         using (_runtime.Enter(_lock))
         {
-            var isTooMuch =
-                _open.Count > Options.OpenDatabasesMax
-                || (
-                    _open.Count > DatabaseOptions.OpenDatabasesMin
-                    && (
-                        Connection.FileHandleCount > Options.FileHandlesMax
-                        || SqliteLibrary.MemoryBytes > DatabaseOptions.OpenMemoryBytesMax
-                    )
-                );
-            return isTooMuch && _byUse.FirstOrDefault(d => MayClose(d, mayBeWritten)) is { } oldest ? Detach(oldest.Name) : null;
+            return HasExcess && _byUse.FirstOrDefault(d => MayClose(d, mayBeWritten)) is { } oldest ? Detach(oldest.Name) : null;
         }
     }
 
@@ -518,7 +508,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
         finally
         {
-            EndChange(database.Name, isClosed ? null : database, isClosed ? FileStamp.Of(PathOf(database.Name)) : null);
+            ClosedFile? closed = isClosed ? new(FileStamp.Of(PathOf(database.Name)), database.Writer.Fault is not null) : null;
+            EndChange(database.Name, isClosed ? null : database, closed);
         }
     }
 
@@ -558,8 +549,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     /// <param name="name">The file.</param>
     /// <param name="open">Its database, if it is open now.</param>
-    /// <param name="closed">The stamp that it must have when it is opened again, or null.</param>
-    private void EndChange(string name, ReplicaDatabase? open, FileStamp? closed)
+    /// <param name="closed">How it was closed, or null.</param>
+    private void EndChange(string name, ReplicaDatabase? open, ClosedFile? closed)
     {
         TaskCompletionSource? change;
         using (_runtime.Enter(_lock))
@@ -570,9 +561,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 _open[name] = _byUse.AddLast(open);
             }
 
-            if (closed is { } stamp)
+            if (closed is { } file)
             {
-                _closed[name] = stamp;
+                _closed[name] = file;
             }
         }
 
@@ -592,4 +583,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             _runtime.Wait(change);
         }
     }
+
+    /// <param name="Stamp">The stamp that it must have when it is opened again.</param>
+    /// <param name="HasFault">Whether it had a <see cref="DatabaseWriter.Fault"/>.</param>
+    private readonly record struct ClosedFile(FileStamp Stamp, bool HasFault);
 }

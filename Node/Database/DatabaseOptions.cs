@@ -116,10 +116,16 @@ internal sealed record DatabaseOptions
 
     /// <summary>
     /// Maximum number of open databases; fewer if they exceed <see cref="FileHandlesMax"/> or <see cref="OpenMemoryBytesMax"/>. The least
-    /// recently used are closed first. An open database needs 0.1 to 0.3 MiB; opening one takes a few milliseconds.
+    /// recently used are closed first. Opening one takes as long as ten writes, so the default is what fits into those two limits.
     /// </summary>
     [Range(2, 100_000)]
-    public int OpenDatabasesMax { get; init; } = 1000;
+    public int OpenDatabasesMax { get; init; } =
+        (int)
+            Math.Clamp(
+                Math.Min(OpenMemoryBytesMax / OpenDatabaseBytes, FileHandles.DatabasesMax / Connection.WriterHandleCount),
+                OpenDatabasesMin,
+                DefaultOpenDatabasesMax
+            );
 
     /// <summary>
     /// Maximum share of free pages in a file, in percent. If there are more, they are returned to the operating system. 100 disables this.
@@ -127,21 +133,23 @@ internal sealed record DatabaseOptions
     [Range(0, 100)]
     public int FreePercentMax { get; init; } = 30;
 
-    /// <summary>
-    /// Databases are closed if their connections use more file handles than this. Default: three quarters of the process's limit; clients
-    /// and other files need the rest.
-    /// </summary>
-    public long FileHandlesMax { get; init; } = (HostSystem.Current.FindOpenFilesMax() ?? long.MaxValue) / 4 * 3;
+    /// <summary>Databases are closed if <see cref="FileHandles.Count"/> is higher than this.</summary>
+    public long FileHandlesMax { get; init; } = FileHandles.DatabasesMax;
 
     /// <summary>
-    /// Databases are closed if SQLite uses more memory than this for anything but cached pages, which have their own limit
-    /// (<see cref="SqliteLibrary.MemoryBytesSoftMax"/>). Most of it is for compiled statements, of which each connection keeps up to
-    /// <see cref="StatementCacheSize"/>.
+    /// Databases are closed if SQLite uses more memory than this: a fifth of what the machine or container gives the process. Most of it
+    /// is for schemas and compiled statements, of which each connection keeps up to <see cref="StatementCacheSize"/>.
     /// </summary>
-    internal const long OpenMemoryBytesMax = 320 * 1024 * 1024;
+    internal static long OpenMemoryBytesMax { get; } = Math.Max(64 * 1024 * 1024, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 5);
+
+    /// <summary>What an open database with a few tables needs, with the pages of its last writes.</summary>
+    internal const long OpenDatabaseBytes = 192 * 1024;
 
     /// <summary>At least this many databases stay open, whatever they use.</summary>
     internal const int OpenDatabasesMin = 16;
+
+    /// <summary>Each open database has a memory mapping, of which Linux allows 65,530. A stop must also close them all.</summary>
+    private const int DefaultOpenDatabasesMax = 20_000;
 
     /// <summary>How many queries can use all of their memory at the same time. With a share of one half, a database has two.</summary>
     private const int LargestQueriesMax = 4;

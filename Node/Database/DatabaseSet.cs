@@ -108,8 +108,11 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The number of open databases.</summary>
     public int OpenCount => _databases.OpenDatabases.Count;
 
+    /// <inheritdoc cref="DatabaseCache.HasExcess"/>
+    public bool HasExcess => _databases.HasExcess;
+
     /// <summary>Bytes of the write-ahead log of each open database.</summary>
-    public long[] WalByteCounts => [.. _databases.OpenDatabases.Select(d => Math.Max(0, FileStamp.Of(d.Writer.Path + "-wal").ByteCount))];
+    public long[] WalByteCounts => [.. _databases.OpenDatabases.Select(d => d.Writer.Wal.ByteCount)];
 
     /// <summary>The error for a database that does not exist.</summary>
     public static Failure NoSuchDatabase(string name) =>
@@ -121,6 +124,9 @@ internal sealed class DatabaseSet : IDisposable
 
     /// <summary>The path of a database's file. Thread safe.</summary>
     public string PathOf(string name) => _databases.PathOf(name);
+
+    /// <summary>Whether a database is open. Thread safe.</summary>
+    public bool HasOpen(string name) => _databases.Find(name) is not null;
 
     /// <summary>Whether a database enforces foreign keys, which is decided when it is created. Thread safe.</summary>
     public bool HasForeignKeys(string name) => _list.HasForeignKeys(name);

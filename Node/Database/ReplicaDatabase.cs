@@ -36,22 +36,14 @@ internal sealed class ReplicaDatabase : IDisposable
     public bool IsUsedByWriter { get; set; }
 
     /// <summary>Opens the file, and creates it if necessary.</summary>
+    /// <inheritdoc cref="DatabaseWriter.Open" path="/param"/>
     /// <exception cref="StorageFailedException">It cannot be opened.</exception>
-    public static ReplicaDatabase Open(string name, string path, DatabaseOptions options, bool foreignKeys)
+    public static ReplicaDatabase Open(string name, string path, DatabaseOptions options, bool foreignKeys, bool isChecked = false)
     {
-        var writer = DatabaseWriter.Open(path, options, foreignKeys);
+        var writer = DatabaseWriter.Open(path, options, foreignKeys, isChecked);
         var readers = new ReadPool(path, options, foreignKeys);
-        try
-        {
-            readers.Watch();
-            return new(name, writer, readers);
-        }
-        catch
-        {
-            readers.Dispose();
-            writer.Dispose();
-            throw;
-        }
+        readers.Watch(() => writer.HasMoved);
+        return new(name, writer, readers);
     }
 
     /// <summary>Cancels running queries, and closes the file when they have ended, so that it can be replaced.</summary>
@@ -66,6 +58,8 @@ internal sealed class ReplicaDatabase : IDisposable
     public void Dispose()
     {
         Volatile.Write(ref _isDisposed, true);
+
+        // First, because they ask the writer whether the file has moved.
         Readers.Dispose();
         Writer.Dispose();
     }

@@ -25,7 +25,7 @@ internal sealed unsafe class SqliteLibrary
     /// share one limit, and a busy one may use more of it than the others. Small, because the operating system caches the same pages; 256
     /// MiB was not measurably faster. It does not change what statements do.
     /// </summary>
-    private const long HeapBytesSoftMax = 48 * 1024 * 1024;
+    private const long CacheBytesMax = 48 * 1024 * 1024;
 
     /// <summary>The beginnings of the compile options that describe the compiler and the threads of the operating system.</summary>
     private static readonly string[] _systemOptions = ["COMPILER=", "MUTEX_", "ATOMIC_INTRINSICS="];
@@ -44,6 +44,8 @@ internal sealed unsafe class SqliteLibrary
     private static readonly ConcurrentDictionary<nint, Lazy<SqliteLibrary>> _others = [];
 
     private readonly nint _handle;
+    private readonly Lock _countLock = new();
+    private long _databaseCount;
 
     private SqliteLibrary(nint handle, bool isBundled = false)
     {
@@ -60,7 +62,7 @@ internal sealed unsafe class SqliteLibrary
         // databases are idle, and need 22 KiB instead of 103. Has no effect if SQLite was used before in this process.
         const int ConfigPageCache = 7;
         _ = Api.Configure(ConfigPageCache, 0);
-        _ = Api.sqlite3_soft_heap_limit64(HeapBytesSoftMax);
+        CountDatabases(0);
 
         // Not if the application has used the library: the locks that it has could no longer be released.
         if (isBundled && SqliteAllocator.IsInstalled)
@@ -87,8 +89,8 @@ internal sealed unsafe class SqliteLibrary
     /// <summary>Bytes of memory that SQLite uses in this process, mostly for cached pages.</summary>
     public static long MemoryBytes => Loaded.Sum(library => library.Api.sqlite3_memory_used());
 
-    /// <summary>The limit of <see cref="MemoryBytes"/>; see <see cref="HeapBytesSoftMax"/>.</summary>
-    public static long MemoryBytesSoftMax => HeapBytesSoftMax;
+    /// <summary>The <see cref="MemoryBytes"/> above which caches no longer grow.</summary>
+    public static long MemoryBytesSoftMax => Loaded.Sum(library => library.Api.sqlite3_soft_heap_limit64(-1));
 
     /// <summary>SQLite's version, such as <c>3.53.4</c>.</summary>
     public string Version { get; }
@@ -124,6 +126,20 @@ internal sealed unsafe class SqliteLibrary
     /// <returns>Null if there is none.</returns>
     public static SqliteLibrary? Load(string name) =>
         NativeLibrary.TryLoad(name, out var handle) ? _others.GetOrAdd(handle, _ => new(() => new(handle))).Value : null;
+
+    /// <summary>
+    /// Adjusts the limit of the caches after databases were opened or closed. SQLite counts schemas and compiled statements for it too, so
+    /// with a fixed limit, 200 open databases would leave no cache to any. Caches alone never make a node close databases. Thread safe.
+    /// </summary>
+    public void CountDatabases(int change)
+    {
+        lock (_countLock)
+        {
+            _databaseCount += change;
+            var bytes = CacheBytesMax + (_databaseCount * DatabaseOptions.OpenDatabaseBytes);
+            _ = Api.sqlite3_soft_heap_limit64(Math.Min(bytes, DatabaseOptions.OpenMemoryBytesMax / 4 * 3));
+        }
+    }
 
     public override string ToString() => Version;
 

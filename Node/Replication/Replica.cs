@@ -353,6 +353,12 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             Raft.Shrink();
         }
 
+        if (Databases.HasExcess)
+        {
+            // Workers close databases after each step. Without writes there is none, although new connections may need the handles.
+            Writes.Scheduler.Compact([DatabaseName.Cluster]);
+        }
+
         Writes.Sweep();
         LeaderCalls.Sweep();
         Members.Sweep();

@@ -19,7 +19,7 @@ internal sealed class DatabaseOptionGroup
     private readonly Option<int> _openDatabases = SettingOption.Create(
         "--open-databases",
         _database.OpenDatabasesMax,
-        "Maximum number of open databases. The least recently used ones are closed, and reopened on demand within milliseconds."
+        "Maximum number of open databases; others are opened when they are used. Default: what fits into the memory and file handles."
     );
 
     private readonly Option<string> _freePercentMax = SettingOption.Create(

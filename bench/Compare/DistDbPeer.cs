@@ -25,12 +25,12 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
             : Path.Combine(AppContext.BaseDirectory, "distdb");
 
     /// <summary>Starts a cluster in a temporary folder, runs a measurement on it, and deletes it.</summary>
-    public static async Task UseTemporaryAsync(Func<DistDbPeer, Task> measure, CancellationToken cancellation)
+    public static async Task UseTemporaryAsync(Func<DistDbPeer, Task> measure, CancellationToken cancellation, params string[] options)
     {
         var folder = Directory.CreateTempSubdirectory("distdb-bench-");
         try
         {
-            var peer = new DistDbPeer(folder.FullName);
+            var peer = new DistDbPeer(folder.FullName) { Options = options };
             await using (peer.ConfigureAwait(false))
             {
                 await peer.StartAsync(cancellation).ConfigureAwait(false);

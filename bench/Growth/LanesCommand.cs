@@ -31,16 +31,19 @@ internal static class LanesCommand
             Description = "Number of databases for the scattered writes; 0 for none",
             DefaultValueFactory = _ => 5000,
         };
+        var open = new Option<int?>("--open-databases") { Description = "This option of the nodes, for the scattered writes" };
         var command = new Command("lanes", "Start a cluster on this machine, and measure writes during migrations and to many databases")
         {
             megabytes,
             tenants,
+            open,
         };
         command.SetTool(
             async (parsed, cancellation) =>
             {
                 await WithClusterAsync(parsed.GetValue(megabytes), MigrateAsync, cancellation).ConfigureAwait(false);
-                await WithClusterAsync(parsed.GetValue(tenants), ScatterAsync, cancellation).ConfigureAwait(false);
+                string[] options = parsed.GetValue(open) is { } count ? [open.Name, Text(count)] : [];
+                await WithClusterAsync(parsed.GetValue(tenants), ScatterAsync, cancellation, options).ConfigureAwait(false);
                 return ExitCode.Success;
             }
         );
@@ -50,8 +53,9 @@ internal static class LanesCommand
     private static Task WithClusterAsync(
         int size,
         Func<DistDbPeer, int, CancellationToken, Task> measure,
-        CancellationToken cancellation
-    ) => size == 0 ? Task.CompletedTask : DistDbPeer.UseTemporaryAsync(peer => measure(peer, size, cancellation), cancellation);
+        CancellationToken cancellation,
+        params string[] options
+    ) => size == 0 ? Task.CompletedTask : DistDbPeer.UseTemporaryAsync(peer => measure(peer, size, cancellation), cancellation, options);
 
     /// <summary>Migrates a table in <c>main</c>, while clients use another database through the leader and a follower.</summary>
     private static async Task MigrateAsync(DistDbPeer peer, int megabytes, CancellationToken cancellation)
@@ -155,7 +159,7 @@ internal static class LanesCommand
         }
     }
 
-    /// <summary>Writes to random databases, of which only a few fit into the nodes' cache.</summary>
+    /// <summary>Writes to random databases.</summary>
     private static async Task ScatterAsync(DistDbPeer peer, int tenants, CancellationToken cancellation)
     {
         using var client = new ClusterClient(_limit);
@@ -167,13 +171,15 @@ internal static class LanesCommand
         var writes = Array.ConvertAll(names, name => LoadConnection.Request("POST", "/query", WriteTo(name).ToJson().Span));
         var sample = await peer.RunAsync(id => new Random(id).GetItems(writes, tenants), Clients, _load, cancellation)
             .ConfigureAwait(false);
-        var table = new ToolTable("databases", "writes/s", "p50 ms", "p99 ms", "failed");
+        var table = new ToolTable("databases", "writes/s", "p50 ms", "p99 ms", "failed", "MiB of a node", "its open files");
         table.Add(
             Report.Number(tenants, "N0"),
             Report.Number(sample.PerSecond, "N0"),
             Report.Number(sample.P50Ms, "N0"),
             Report.Number(sample.P99Ms, "N0"),
-            Report.Number(sample.Failed, "N0")
+            Report.Number(sample.Failed, "N0"),
+            Report.Number(peer.ProcessOf(0).ResidentBytes >> 20, "N0"),
+            Report.Number(peer.ProcessOf(0).OpenFileCount, "N0")
         );
         table.Write(Console.Out, isCsv: false);
     }

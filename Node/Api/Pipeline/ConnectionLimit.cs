@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using DistDb.Node.Commands;
+using DistDb.Node.Platform;
 using DistDb.Node.Telemetry;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
@@ -85,6 +86,11 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
                 return null;
             }
 
+            if (FileHandles.AreUsedUp)
+            {
+                return Refuse("This node has too few file handles for another connection (ulimit -n, or LimitNOFILE= in a systemd unit).");
+            }
+
             if (!_clients.TryTake(share))
             {
                 return Refuse(
@@ -145,7 +151,8 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
         lock (_lock)
         {
             place.JoinAnonymous();
-            if (_anonymous.Count + _clients.Taken <= clientsMax + AnonymousMin)
+            FileHandles.Add(1);
+            if (_anonymous.Count + _clients.Taken <= (FileHandles.AreUsedUp ? _clients.Taken : clientsMax) + AnonymousMin)
             {
                 return null;
             }
@@ -161,6 +168,7 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
         lock (_lock)
         {
             place.LeaveAnonymous();
+            FileHandles.Add(-1);
             if (!place.IsClient)
             {
                 return;

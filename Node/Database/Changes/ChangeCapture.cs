@@ -116,7 +116,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         _fault = 0;
         if (IsOn)
         {
-            _tables ??= ChangedTable.LoadAll(connection).ToDictionary(t => t.Name, StringComparer.Ordinal);
+            _tables ??= ChangedTableCache.Get(connection).ToDictionary(t => t.Name, StringComparer.Ordinal);
         }
     }
 

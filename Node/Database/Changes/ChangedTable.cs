@@ -43,6 +43,9 @@ internal sealed class ChangedTable
     /// <summary>Whether another definition is the same.</summary>
     public bool HasFormOf(ChangedTable other) => _form.AsSpan().SequenceEqual(other._form);
 
+    /// <summary>Returns the same definition for another connection.</summary>
+    public ChangedTable Copy() => (ChangedTable)MemberwiseClone();
+
     /// <summary>Loads all user tables. Excludes SQLite's internal tables, those of virtual tables, and the cluster's.</summary>
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public static List<ChangedTable> LoadAll(Connection connection)

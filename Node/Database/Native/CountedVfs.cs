@@ -51,13 +51,28 @@ internal static unsafe class CountedVfs
     public static DiskFullException? TakeRefusal(int code) =>
         code is Full or CannotOpen or CannotOpenIndex or CannotEnlargeIndex ? DiskScope.TakeRefusal() : null;
 
-    /// <summary>The meter of a connection that can write. Its VFS must be one of these.</summary>
-    public static WalMeter MeterOf(Sqlite3 sqlite, nint connection)
+    /// <summary>The sqlite3_file of a connection's database, which is valid until that is closed. Its VFS must be one of these.</summary>
+    public static nint FileOf(Sqlite3 sqlite, nint connection)
     {
         const int FilePointer = 7;
-        FileState** file;
+        nint file;
         _ = sqlite.sqlite3_file_control(connection, null, FilePointer, &file);
-        return (*file)->Meter ?? new(DiskAccount.None);
+        return file;
+    }
+
+    /// <summary>The meter of a file from <see cref="FileOf"/>.</summary>
+    public static WalMeter MeterOf(nint file) => (*(FileState**)file)->Meter ?? new(DiskAccount.None);
+
+    /// <summary>
+    /// Whether the path of a file from <see cref="FileOf"/> now leads to another one. Unlike <c>sqlite3_file_control</c>, this does not use
+    /// the connection, so any thread may ask.
+    /// </summary>
+    public static bool HasMoved(nint file)
+    {
+        const int HasMovedOperation = 20;
+        var hasMoved = 0;
+        _ = (*(FileState**)file)->Own.FileControl((FileState**)file, HasMovedOperation, &hasMoved);
+        return hasMoved != 0;
     }
 
     /// <summary>Shortens a connection's write-ahead log. It must hold the write lock, and no committed page may be cut off.</summary>
@@ -320,7 +335,9 @@ internal static unsafe class CountedVfs
         public delegate* unmanaged<FileState**, long, int> Truncate;
         public delegate* unmanaged<FileState**, int, int> Sync;
         public delegate* unmanaged<FileState**, long*, int> FileSize;
-        public InlineArray6<nint> LockToDeviceCharacteristics;
+        public InlineArray3<nint> LockToCheckReservedLock;
+        public delegate* unmanaged<FileState**, int, void*, int> FileControl;
+        public InlineArray2<nint> SectorSizeAndDeviceCharacteristics;
         public delegate* unmanaged<FileState**, int, int, int, void**, int> MapShared;
         public InlineArray5<nint> LockSharedToUnfetch;
     }

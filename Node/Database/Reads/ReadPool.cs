@@ -25,7 +25,7 @@ internal sealed class ReadPool : IDisposable
     private readonly ConcurrentBag<DatabaseReader> _idle = [];
     private readonly Lock _watchLock = new();
     private readonly CancellationTokenSource _dropped = new();
-    private Connection? _watch;
+    private Func<bool>? _hasMoved;
     private volatile CancellationTokenSource _closing = new();
 
     // Cancelled to end the reads that began before the last MarkReads.
@@ -201,45 +201,36 @@ internal sealed class ReadPool : IDisposable
     /// Starts to check before each query that the file was not deleted or replaced. Otherwise connections opened later would read another
     /// file.
     /// </summary>
-    /// <exception cref="StorageFailedException">The file cannot be opened.</exception>
-    internal void Watch()
+    /// <param name="hasMoved">Asks the writer, which has the right file. It is not called once the pool was closed.</param>
+    internal void Watch(Func<bool> hasMoved)
     {
         lock (_watchLock)
         {
-            _watch = Connection.OpenReader(_path, _options.Library);
-
-            // SQLite opens the file only at the first statement.
-            _watch.RunInternal("SELECT 1 FROM sqlite_master");
+            _hasMoved = hasMoved;
         }
     }
 
     /// <summary>
-    /// Waits for running queries, closes all connections, and blocks new queries while <paramref name="action"/> runs. Queries whose rows
-    /// are still being sent are cancelled, because that depends on the client.
+    /// Waits for the running queries of some pools, closes all their connections, and blocks new queries while <paramref name="action"/>
+    /// runs. Queries whose rows are still being sent are cancelled, because that depends on the client.
     /// </summary>
-    internal void RunWhileClosed(Action action)
+    internal static void RunWhileClosed(IReadOnlyList<ReadPool> pools, Action action)
     {
-        _closing.Cancel();
         List<SemaphoreSlim> held = [];
         try
         {
-            CloseSnapshots(isForNow: true);
-            foreach (var free in new[] { _free, _freeToCompile }.SelectMany(free => Enumerable.Repeat(free, _options.ReaderCount)))
+            foreach (var pool in pools)
             {
-                _runtime.Wait(_runtime.EnterAsync(free, Timeout.InfiniteTimeSpan, CancellationToken.None));
-                held.Add(free);
+                pool.CloseForNow(held);
             }
 
-            CloseIdle();
-            CloseWatch();
             action();
         }
         finally
         {
-            _closing = new();
-            lock (_snapshots)
+            foreach (var pool in pools)
             {
-                _isClosed = false;
+                pool.Reopen();
             }
 
             held.ForEach(free => free.Release());
@@ -275,7 +266,7 @@ internal sealed class ReadPool : IDisposable
     {
         // Not on this thread, which would run the continuations of the cancelled queries.
         _ = _runtime.CancelAsync(_dropped);
-        RunWhileClosed(action);
+        RunWhileClosed([this], action);
     }
 
     /// <summary>
@@ -294,7 +285,7 @@ internal sealed class ReadPool : IDisposable
         _disposed = true;
         CloseSnapshots(isForNow: false);
         CloseIdle();
-        CloseWatch();
+        EndWatch();
     }
 
     /// <summary>The remaining time. Never negative, because -1 ms means no limit.</summary>
@@ -372,6 +363,30 @@ internal sealed class ReadPool : IDisposable
         }
     }
 
+    /// <param name="held">Receives a semaphore each time that it was taken.</param>
+    private void CloseForNow(List<SemaphoreSlim> held)
+    {
+        _closing.Cancel();
+        CloseSnapshots(isForNow: true);
+        foreach (var free in new[] { _free, _freeToCompile }.SelectMany(free => Enumerable.Repeat(free, _options.ReaderCount)))
+        {
+            _runtime.Wait(_runtime.EnterAsync(free, Timeout.InfiniteTimeSpan, CancellationToken.None));
+            held.Add(free);
+        }
+
+        CloseIdle();
+        EndWatch();
+    }
+
+    private void Reopen()
+    {
+        _closing = _closing.IsCancellationRequested ? new() : _closing;
+        lock (_snapshots)
+        {
+            _isClosed = false;
+        }
+    }
+
     private void CloseSnapshots(bool isForNow)
     {
         List<ReadSnapshot> open;
@@ -438,7 +453,7 @@ internal sealed class ReadPool : IDisposable
     {
         lock (_watchLock)
         {
-            if (_watch is { HasMoved: true })
+            if (_hasMoved?.Invoke() == true)
             {
                 var reason = $"the file {_path} was deleted or replaced while this node was running";
                 throw new StorageFailedException($"The database cannot be read: {reason}.", SqliteErrors.Corrupt, reason) { Path = _path };
@@ -446,12 +461,11 @@ internal sealed class ReadPool : IDisposable
         }
     }
 
-    private void CloseWatch()
+    private void EndWatch()
     {
         lock (_watchLock)
         {
-            _watch?.Dispose();
-            _watch = null;
+            _hasMoved = null;
         }
     }
 

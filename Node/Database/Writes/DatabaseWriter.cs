@@ -119,6 +119,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Whether an entry is open.</summary>
     public bool HasEntry => _begun;
 
+    /// <inheritdoc cref="Connection.HasMoved"/>
+    internal bool HasMoved => _connection.HasMoved;
+
     /// <summary>Whether the database has virtual tables, as part of the open entry.</summary>
     internal bool HasVirtualTables => _schema.HasVirtualTables;
 
@@ -163,13 +166,15 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="path">The file. The query history and the cluster's file are recognized by their names.</param>
     /// <param name="foreignKeys">Whether foreign keys are enforced. This affects the results of writes, so it never changes and is the same
     /// on all replicas.</param>
-    public static DatabaseWriter Open(string path, DatabaseOptions options, bool foreignKeys = true)
+    /// <param name="isChecked">Whether this process has closed the file without a <see cref="Fault"/>, and it has not changed since. Then
+    /// its schema is not checked again, which would take longer than opening it.</param>
+    public static DatabaseWriter Open(string path, DatabaseOptions options, bool foreignKeys = true, bool isChecked = false)
     {
         var connection = Connection.OpenWriter(path, options.Library, foreignKeys, options.BusyTimeout, options.Extensions);
         var writer = new DatabaseWriter(connection, options, foreignKeys);
         try
         {
-            writer.Initialize();
+            writer.Initialize(isChecked);
             return writer;
         }
         catch
@@ -575,12 +580,15 @@ internal sealed class DatabaseWriter : IDisposable
         );
 
     /// <summary>Creates missing internal tables, takes the file's write lock, and reads the stored state.</summary>
-    private void Initialize()
+    private void Initialize(bool isChecked)
     {
-        _schema.Check();
-        foreach (var sql in _connection.OwnSchema)
+        if (!isChecked)
         {
-            _connection.RunInternal(sql);
+            _schema.Check();
+            foreach (var sql in _connection.OwnSchema)
+            {
+                _connection.RunInternal(sql);
+            }
         }
 
         _transaction.Begin();

@@ -30,6 +30,9 @@ internal sealed class WriteAheadLog(Connection connection)
     private (long RestartCount, long Bytes)? _due;
     private long _triedAtBytes;
 
+    /// <summary>The size of its file. Thread safe.</summary>
+    public long ByteCount => connection.Meter.WalBytes;
+
     /// <summary>Whether reads have kept the log from restarting for so long that <see cref="Restart"/> is due.</summary>
     public bool IsHeldUp => ExcessBytes - _triedAtBytes >= connection.WalBytesKept;
 

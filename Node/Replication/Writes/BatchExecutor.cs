@@ -298,8 +298,7 @@ internal sealed class BatchExecutor(
         batch.Refusal = candidates[0].Command.Operation is null
             ? databases.RefusalToWrite(lane) ?? (disks.RefusalOfAll() is { } full && !MayNeedNoRoom() ? full : null)
             : null;
-        bool MayNeedNoRoom() =>
-            candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) && databases.OpenNames.Contains(lane);
+        bool MayNeedNoRoom() => candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) && databases.HasOpen(lane);
         var urgent = candidates.Select(write => write.Deadline).Aggregate((one, other) => one.Earlier(other));
         while (true)
         {

@@ -99,7 +99,7 @@ public sealed class RowCursorTests : IDisposable
     {
         var (_, rest) = await BeginAsync(Many);
         var replaced = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var replacing = Task.Run(() => _database.Readers.RunWhileClosed(replaced.SetResult));
+        var replacing = Task.Run(() => ReadPool.RunWhileClosed([_database.Readers], replaced.SetResult));
         await StoppedAsync(rest.Stopped);
         replaced.Task.IsCompleted.Should().BeFalse("the file is not touched while anybody reads it");
         rest.Next().Failure!.Code.Should().Be(FailureCode.Overloaded);

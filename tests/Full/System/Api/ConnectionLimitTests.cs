@@ -1,6 +1,8 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
+using System.Runtime.Versioning;
 using System.Text;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Tests.Support;
@@ -23,6 +25,56 @@ public sealed class ConnectionLimitTests
             .Select(token => limit.AddClient(Open(limit, "127.0.0.1").Request, token) is null)
             .Should()
             .Equal(true, true, false, true);
+    }
+
+    [Fact]
+    [SupportedOSPlatform("linux")]
+    public async Task Connections_get_the_file_handles_of_open_databases_but_never_the_last_ones()
+    {
+        const int HandlesMax = 1400;
+        await using var cluster = ProcessCluster.Create(0, _ => [], _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = Token });
+        var node = cluster.Master;
+        var script = Path.Combine(cluster.Folder, "limited");
+        await File.WriteAllTextAsync(script, $"#!/bin/sh\nulimit -n {HandlesMax}\nexec '{node.Executable}' \"$@\"\n");
+        File.SetUnixFileMode(node.Executable = script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        List<HttpClient> clients = [CreateClient(node)];
+        try
+        {
+            for (var i = 0; i < 100; i++)
+            {
+                await SendAsync($$"""{"command":"create_db","database":"d{{i}}"}""");
+            }
+
+            (await OpenCountAsync()).Should().BeGreaterThan(100);
+            do
+            {
+                clients.Add(CreateClient(node));
+            } while (await StatusAsync(clients[^1]) == HttpStatusCode.OK);
+
+            clients.Count.Should().BeInRange(HandlesMax / 2, HandlesMax - 300);
+            await cluster.WaitUntilAsync("databases are closed without a write", async () => await OpenCountAsync() <= 16);
+            await SendAsync("""{"command":"exec","database":"d0","query":"CREATE TABLE t (a)"}""");
+        }
+        finally
+        {
+            clients.ForEach(client => client.Dispose());
+        }
+
+        async Task SendAsync(string json)
+        {
+            using var body = new StringContent(json);
+            using var response = await clients[0].PostAsync(new Uri("/query", UriKind.Relative), body);
+            response.StatusCode.Should().Be(HttpStatusCode.OK);
+        }
+
+        async Task<int> OpenCountAsync()
+        {
+            var metrics = await clients[0].GetStringAsync(new Uri("/metrics", UriKind.Relative));
+            var line = metrics.Split('\n').Single(line => line.StartsWith("distdb_databases_open", StringComparison.Ordinal));
+            return int.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture);
+        }
     }
 
     [Fact]
