@@ -290,6 +290,21 @@ public sealed class DistDbConnection : DbConnection
         );
     }
 
+    /// <summary>
+    /// Creates a database on all nodes. This needs the role <c>admin</c>. The connection keeps its own database, which need not exist.
+    /// </summary>
+    /// <param name="name">1 to 64 letters, digits, <c>_</c> and <c>-</c>; case does not matter. It may come from a user.</param>
+    /// <param name="template">The database whose present content the new one gets; null for none. It stays in use meanwhile.</param>
+    /// <param name="cancellationToken">Cancels the wait; the database may be created anyway.</param>
+    /// <exception cref="DistDbException">The name is taken (code <c>conflict</c>) or invalid, or the template does not exist.</exception>
+    public async Task CreateDatabaseAsync(string name, string? template = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        using var command = CreateCommand();
+        command.CommandText = $"CREATE DATABASE {SqlName.Quote(name)}{(template is null ? "" : $" TEMPLATE {SqlName.Quote(template)}")}";
+        await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+    }
+
     /// <inheritdoc cref="DbConnection.CreateCommand"/>
     public new DistDbCommand CreateCommand() =>
         new()

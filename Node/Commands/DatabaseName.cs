@@ -23,6 +23,7 @@ internal sealed record DatabaseName
 
     private const string InternalPrefix = "_distdb";
     private const string StagingPrefix = InternalPrefix + "_staging_";
+    private const string CopyPrefix = StagingPrefix + "copy_";
 
     private DatabaseName(string value) => Value = value;
 
@@ -53,13 +54,20 @@ internal sealed record DatabaseName
 
     /// <summary>The name of a staging database, which holds an uploaded file until it is loaded.</summary>
     /// <param name="number">A unique id for the file.</param>
-    public static string StagingOf(Guid number) => $"{StagingPrefix}{number:n}";
+    /// <param name="isCopy">Whether the file is the copy of a template.</param>
+    public static string StagingOf(Guid number, bool isCopy = false) => $"{(isCopy ? CopyPrefix : StagingPrefix)}{number:n}";
+
+    /// <summary>Whether a name is that of a staging database for the copy of a template.</summary>
+    public static bool IsStagingOfCopy(string name) => name.StartsWith(CopyPrefix, StringComparison.Ordinal);
 
     /// <summary>Whether a name was created by <see cref="StagingOf"/>.</summary>
     public static bool IsStaging(string name) => name.StartsWith(StagingPrefix, StringComparison.Ordinal);
 
     /// <summary>Why the content of this database cannot be replaced, or null.</summary>
     public Failure? RefusalToReplace() => Reserved("replace") ?? Unstorable();
+
+    /// <summary>Why this database cannot be a template, or null.</summary>
+    public Failure? RefusalToCopy() => Reserved("copy");
 
     /// <summary>
     /// Why a database with this name cannot be created, or null. Does not check whether it already exists, except for <c>main</c>.

@@ -74,6 +74,7 @@ internal static class LogCommandCodec
     private const byte OperationSaveQuery = 11;
     private const byte OperationDeleteQuery = 12;
     private const byte OperationLoadLostDatabase = 13;
+    private const byte OperationLoadCopy = 14;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte FormPositional = 0;
@@ -348,12 +349,21 @@ internal static class LogCommandCodec
                 writer.WriteBool(drop.IfExists);
                 break;
             case LoadDatabaseOperation load:
-                writer.WriteByte(load.IsOfLost ? OperationLoadLostDatabase : OperationLoadDatabase);
+                writer.WriteByte(
+                    load.Template is not null ? OperationLoadCopy
+                    : load.IsOfLost ? OperationLoadLostDatabase
+                    : OperationLoadDatabase
+                );
                 writer.WriteText(load.Name);
                 writer.WriteText(load.Staging);
                 writer.WriteSigned(load.ByteCount);
                 writer.WriteBool(load.Replaces);
                 writer.WriteBool(load.ForeignKeys);
+                if (load.Template is { } template)
+                {
+                    writer.WriteText(template);
+                }
+
                 break;
             case RecordReadsOperation record:
                 writer.WriteByte(OperationRecordReads);
@@ -403,7 +413,7 @@ internal static class LogCommandCodec
             OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
             OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
             OperationDropDatabase => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool()),
-            (OperationLoadDatabase or OperationLoadLostDatabase) and var form => new LoadDatabaseOperation(
+            (OperationLoadDatabase or OperationLoadLostDatabase or OperationLoadCopy) and var form => new LoadDatabaseOperation(
                 reader.ReadText(),
                 reader.ReadText(),
                 reader.ReadSigned(),
@@ -412,6 +422,7 @@ internal static class LogCommandCodec
             )
             {
                 IsOfLost = form == OperationLoadLostDatabase,
+                Template = form == OperationLoadCopy ? reader.ReadText() : null,
             },
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),

@@ -43,6 +43,15 @@ internal sealed record RecordedRead(long TimeMs, string Client, string? Token, s
 /// <param name="ForeignKeys">Whether the database enforces foreign keys. Cannot be changed later.</param>
 internal sealed record CreateDatabaseOperation(string Name, bool IfNotExists, bool ForeignKeys = true) : Operation;
 
+/// <summary>
+/// Asks for a new database with the content of another one. It never enters the log, because an entry's effect may depend only on its own
+/// file. The client's node makes the copy, and replicates it with a <see cref="LoadDatabaseOperation"/>.
+/// </summary>
+/// <param name="Name">A <see cref="DatabaseName.Value"/>.</param>
+/// <param name="Template">The database to copy, in the same form.</param>
+/// <param name="IfNotExists">Whether an existing database is accepted and left unchanged; otherwise it is a conflict.</param>
+internal sealed record CopyDatabaseOperation(string Name, string Template, bool IfNotExists) : Operation;
+
 /// <summary>Deletes a database and its content.</summary>
 /// <param name="Name">A <see cref="DatabaseName.Value"/>.</param>
 /// <param name="IfExists">Whether a missing database is accepted; otherwise it is an error.</param>
@@ -61,6 +70,9 @@ internal sealed record LoadDatabaseOperation(string Name, string Staging, long B
 {
     /// <summary>Whether the old file may be lost. Its idempotency keys and receipts are then discarded on all nodes.</summary>
     public bool IsOfLost { get; init; }
+
+    /// <summary>The database of which the file is a copy, or null. A copy must be new, so even an empty database is a conflict.</summary>
+    public string? Template { get; init; }
 
     public override string Target => Name;
 }

@@ -1,6 +1,9 @@
+using System.Diagnostics.CodeAnalysis;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Reads;
@@ -11,6 +14,7 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication;
 
 /// <summary>Copies whole databases: backups of this node's copy, and files that become databases on all nodes. Thread safe.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle.")]
 internal sealed partial class DatabaseTransfers(
     NodeFolder folder,
     TimeSpan requestTimeout,
@@ -30,6 +34,9 @@ internal sealed partial class DatabaseTransfers(
     /// <summary>Pieces of a file that are replicated concurrently.</summary>
     private const int PiecesUnderWay = 4;
 
+    /// <summary>Templates that are copied at the same time; others wait. Each copy needs a core, and room on the disk.</summary>
+    private const int CopiesMax = 4;
+
     private const long StagingSweepMs = 10_000;
 
     /// <summary>A transfer is cancelled if no piece succeeds for this long.</summary>
@@ -40,6 +47,10 @@ internal sealed partial class DatabaseTransfers(
 
     /// <summary>The staging databases that are not abandoned.</summary>
     private readonly HashSet<string> _staging = [DatabaseName.RestoreMarker];
+    private readonly SemaphoreSlim _copies = new(CopiesMax);
+
+    // The last piece of each staged copy that this node is not making, and when it was first seen. Only the sweep uses this.
+    private Dictionary<string, (long Index, long SinceMs)> _otherCopies = [];
     private long _stagingSweptAtMs;
     private Task _stagingSweep = Task.CompletedTask;
 
@@ -116,7 +127,48 @@ internal sealed partial class DatabaseTransfers(
             return new WriteResult.NotDone(refusal);
         }
 
-        return await LoadAsync(path, name, replaces, foreignKeys, new() { Caller = caller, AsOf = asOf }, cancellationToken);
+        var command = new WriteCommand { Caller = caller, AsOf = asOf };
+        return await LoadAsync(path, LoadOf(name, replaces, foreignKeys), command, cancellationToken, cancellationToken);
+    }
+
+    /// <summary>
+    /// Creates a database with the content that its template has now, by a backup and a restore. The template stays in use meanwhile. The
+    /// new database appears with all its content, or not at all.
+    /// </summary>
+    /// <param name="copy">The two databases.</param>
+    /// <param name="command">Has the caller and its idempotency key.</param>
+    /// <param name="timeout">The time in which the copy must be replicated. Loading it then takes only a moment.</param>
+    /// <param name="cancellationToken">Cancels the copy. Once it is replicated, it may be loaded anyway.</param>
+    public async Task<WriteResult> CopyAsync(
+        CopyDatabaseOperation copy,
+        WriteCommand command,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
+    {
+        var deadline = runtime.Time.DeadlineAfter(timeout);
+        if ((availability.Refusal(DatabaseName.Cluster) ?? await CatchUpAsync()) is { } refusal)
+        {
+            return new WriteResult.NotDone(refusal);
+        }
+
+        // If the database exists, no file is needed. But only the leader knows whether an earlier attempt with this id has created it.
+        var load = LoadOf(copy.Name, replaces: false, foreignKeys: true, copy.Template);
+        var result = databases.Names.Contains(copy.Name)
+            ? await writer.WriteAsync(command with { Operation = load }, deadline.Remaining, memory: null, cancellationToken)
+            : await CopyAsync(load, command, deadline, cancellationToken);
+        if (result is WriteResult.Done { IsDuplicate: true } or WriteResult.NotDone { Failure.Code: FailureCode.Conflict })
+        {
+            // Another request may have been faster. Its client must find the database on this node too.
+            _ = await CatchUpAsync();
+        }
+
+        return
+            result is WriteResult.NotDone { Failure.Code: FailureCode.Conflict } && copy.IfNotExists && databases.Names.Contains(copy.Name)
+            ? new WriteResult.Done(new(databases.PositionOf(DatabaseName.Cluster)), [])
+            : result;
+
+        Task<Failure?> CatchUpAsync() => barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken);
     }
 
     /// <summary>
@@ -146,7 +198,8 @@ internal sealed partial class DatabaseTransfers(
         foreach (var backup in backups)
         {
             var path = DatabaseFile.PathIn(folder, backup.Database);
-            var result = await LoadAsync(path, backup.Database, replaces: true, backup.ForeignKeys, step, cancellationToken);
+            var load = LoadOf(backup.Database, replaces: true, backup.ForeignKeys);
+            var result = await LoadAsync(path, load, step, cancellationToken, cancellationToken);
             if (result is WriteResult.NotDone { Failure: var failure })
             {
                 return failure;
@@ -159,17 +212,87 @@ internal sealed partial class DatabaseTransfers(
             PersistAsync(step with { Operation = new DropDatabaseOperation(name, IfExists: true) }, cancellationToken);
     }
 
-    /// <summary>Replicates a file, and loads it with a write that has the other properties of <paramref name="command"/>.</summary>
-    private async Task<WriteResult> LoadAsync(
-        string path,
-        string name,
-        bool replaces,
-        bool foreignKeys,
+    /// <summary>The operation for a file that is not staged yet.</summary>
+    private LoadDatabaseOperation LoadOf(string name, bool replaces, bool foreignKeys, string? template = null) =>
+        new(name, DatabaseName.StagingOf(runtime.NewGuid(), isCopy: template is not null), ByteCount: 0, replaces, foreignKeys)
+        {
+            Template = template,
+        };
+
+    private async Task<WriteResult> CopyAsync(
+        LoadDatabaseOperation load,
         WriteCommand command,
+        Deadline deadline,
         CancellationToken cancellationToken
     )
     {
-        var staging = DatabaseName.StagingOf(runtime.NewGuid());
+        var (template, own) = (load.Template!, Path.Combine(Folder, load.Staging));
+        if (!await runtime.EnterAsync(_copies, deadline.Remaining, cancellationToken))
+        {
+            return new WriteResult.NotDone(
+                new(
+                    FailureCode.Overloaded,
+                    $"This node was copying {CopiesMax} other templates until the time limit. Nothing was done; try again in a moment."
+                )
+            );
+        }
+
+        using var inTime = deadline.CancelAfter(cancellationToken);
+        try
+        {
+            Directory.CreateDirectory(own);
+            var (made, failure) = await BackUpAsync(template, isStrong: true, own, inTime.Token);
+            if (made is not [{ ForeignKeys: var foreignKeys }])
+            {
+                return new WriteResult.NotDone(
+                    failure ?? new(FailureCode.NoSuchDatabase, $"The template \"{template}\" does not exist. Nothing was done.")
+                );
+            }
+
+            // Its warnings are about the template's own content, which the copy keeps.
+            var path = DatabaseFile.PathIn(own, template);
+            return
+                await runtime.Run(() => ImportedFile.Prepare(path, foreignKeys, databases.Extensions, [], inTime.Token), inTime.Token)
+                    is { } refusal
+                ? new WriteResult.NotDone(refusal)
+                : await LoadAsync(path, load with { ForeignKeys = foreignKeys }, command, inTime.Token, cancellationToken);
+        }
+        catch (OperationCanceledException) when (inTime.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        {
+            return new WriteResult.NotDone(
+                new(
+                    FailureCode.Timeout,
+                    $"The template \"{template}\" was not copied within the time limit. Nothing was changed; ask for more time with "
+                        + "\"timeout_ms\", or with \"Command Timeout\" in .NET."
+                )
+            );
+        }
+        catch (Exception e) when (e is StorageFailedException or IOException)
+        {
+            return new WriteResult.NotDone(ReportFailure(e));
+        }
+        finally
+        {
+            _copies.Release();
+            if (Directory.Exists(own))
+            {
+                FileRemoval.DeleteFolder(own);
+            }
+        }
+    }
+
+    /// <summary>Replicates a file, and loads it with a write that has the other properties of <paramref name="command"/>.</summary>
+    /// <param name="beforeLoad">Cancels only the replication, so that nothing is changed.</param>
+    /// <param name="cancellationToken">Cancels the wait for the load.</param>
+    private async Task<WriteResult> LoadAsync(
+        string path,
+        LoadDatabaseOperation load,
+        WriteCommand command,
+        CancellationToken beforeLoad,
+        CancellationToken cancellationToken
+    )
+    {
+        var staging = load.Staging;
         lock (_staging)
         {
             _staging.Add(staging);
@@ -180,19 +303,16 @@ internal sealed partial class DatabaseTransfers(
         {
             var length = new FileInfo(path).Length;
             // The cluster cannot change its SQLite version while a file is staged, but may have done so since the file was prepared.
-            if ((await StageAsync(path, staging, command.Caller, cancellationToken) ?? sqlite.RefusalToRestore()) is { } failure)
+            if ((await StageAsync(path, staging, command.Caller, beforeLoad) ?? sqlite.RefusalToRestore()) is { } failure)
             {
                 return new WriteResult.NotDone(failure);
             }
 
-            var load = new LoadDatabaseOperation(name, staging, length, replaces, foreignKeys)
-            {
-                IsOfLost = replaces && databases.Missing.Contains(name),
-            };
+            load = load with { ByteCount = length, IsOfLost = load.Replaces && databases.Missing.Contains(load.Name) };
             var result = await pending
                 .SubmitAsync(command with { Operation = load }, runtime.Time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
                 .WaitAsync(cancellationToken);
-            isLoaded = result is WriteResult.Done;
+            isLoaded = result is WriteResult.Done { IsDuplicate: false };
             return result;
         }
         finally
@@ -227,6 +347,17 @@ internal sealed partial class DatabaseTransfers(
             abandoned = [.. databases.Names.Where(n => DatabaseName.IsStaging(n) && !_staging.Contains(n))];
         }
 
+        // Any node that accepts schema changes may be copying a template. It has given up if no piece has arrived for the time limit.
+        _otherCopies = abandoned
+            .Where(DatabaseName.IsStagingOfCopy)
+            .ToDictionary(
+                name => name,
+                name =>
+                    _otherCopies.TryGetValue(name, out var seen) && seen.Index == databases.PositionOf(name)
+                        ? seen
+                        : (databases.PositionOf(name), now)
+            );
+        abandoned.RemoveAll(name => _otherCopies.TryGetValue(name, out var seen) && now - seen.SinceMs <= _pieceLimit.TotalMilliseconds);
         if (abandoned.Count > 0)
         {
             var drops = abandoned.Select(n =>
@@ -236,8 +367,23 @@ internal sealed partial class DatabaseTransfers(
         }
     }
 
-    /// <summary>Logs that a file in transfer could not be read or written.</summary>
-    public void ReportFailure(Exception exception) => LogCopyFailed(exception.Message);
+    /// <summary>
+    /// Logs that a file in transfer could not be read or written, and returns the error for its client. That lacks the exception's message,
+    /// which contains paths of this node.
+    /// </summary>
+    public Failure ReportFailure(Exception exception)
+    {
+        LogCopyFailed(exception.Message);
+        return DiskFullException.Find(exception) is { } full
+            ? SqliteErrors.DiskFull(full)
+            : new(
+                FailureCode.Overloaded,
+                exception is StorageFailedException { SqliteCode: SqliteErrors.Interrupt }
+                    ? "A database was dropped, replaced or closed while this node copied it, or the disk has filled up. Nothing was "
+                        + "changed; try again."
+                    : "This node could not write a copy to its disk; see the node's log. Nothing was changed; use another node."
+            );
+    }
 
     private async Task<(IReadOnlyList<BackupDescription> Databases, Failure? Failure)> BackUpAsync(
         string? name,

@@ -18,6 +18,7 @@ public sealed class SimulationTests
         [
             "progress with a bare majority",
             "restore: Done",
+            "copy: Done",
             "revocation",
             "offline write",
             "late copy of a numbered write: Conflict",

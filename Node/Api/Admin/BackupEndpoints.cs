@@ -134,7 +134,7 @@ internal static class BackupEndpoints
         {
             var started = Stopwatch.GetTimestamp();
             var name = ReadName(database);
-            var (replaces, wanted) = (ReadFlag(context.Request, "replace") ?? false, ReadFlag(context.Request, "foreign_keys"));
+            var (replaces, wanted) = (QueryFlag.Read(context.Request, "replace") ?? false, QueryFlag.Read(context.Request, "foreign_keys"));
             var source = context.Request.Query.TryGetValue("source", out var text) ? ReadName(text.ToString()).Value : null;
             if (RefusalToRestore(name, node, schema) is { } refusal)
             {
@@ -271,24 +271,8 @@ internal static class BackupEndpoints
                 && !context.RequestAborted.IsCancellationRequested
             )
         {
-            // The error concerns the copy, not the database. Its message is logged but not returned, because it contains paths of this
-            // node.
-            node.Transfers.ReportFailure(e);
-            if (DiskFullException.Find(e) is not null)
-            {
-                // RequestErrors answers it.
-                throw;
-            }
-
-            return Problem.ToResult(
-                new(
-                    FailureCode.Overloaded,
-                    e is StorageFailedException { SqliteCode: SqliteErrors.Interrupt }
-                        ? "A database was dropped, replaced or closed while this node copied it, or the disk has filled up. Nothing was "
-                            + "changed; try again."
-                        : "This node could not write a copy to its disk; see the node's log. Nothing was changed; use another node."
-                )
-            );
+            // The error concerns the copy, not the database.
+            return Problem.ToResult(node.Transfers.ReportFailure(e));
         }
         finally
         {
@@ -334,19 +318,6 @@ internal static class BackupEndpoints
                 FailureCode.BadRequest,
                 $"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done."
             );
-
-    /// <summary>Returns null if the request does not contain the flag.</summary>
-    private static bool? ReadFlag(HttpRequest request, string name) =>
-        request.Query[name].ToString() switch
-        {
-            _ when !request.Query.ContainsKey(name) => null,
-            "" or "true" or "1" => true,
-            "false" or "0" => false,
-            var text => throw new RequestRejectedException(
-                FailureCode.BadRequest,
-                $"\"{name}\" must be true or false, not \"{text}\". Nothing was done."
-            ),
-        };
 
     private static bool IsLocal(HttpRequest request) => request.Query["consistency"] == "local";
 

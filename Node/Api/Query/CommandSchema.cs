@@ -28,7 +28,7 @@ internal sealed record CommandSchema(CommandKind Kind, string Name, params IRead
                 new(CommandKind.Exec, "exec", "query", "params", "transaction", "foreign_keys", "wait", "offline", "counters"),
                 new(CommandKind.Query, "query", "query", "params", "max_rows", "offline", "counters"),
                 new(CommandKind.Run, "run", "query", "params", "max_rows", "offline", "counters"),
-                new(CommandKind.CreateDatabase, "create_db", "if_not_exists", "foreign_keys"),
+                new(CommandKind.CreateDatabase, "create_db", "if_not_exists", "foreign_keys", "template"),
                 new(CommandKind.DropDatabase, "drop_db", "if_exists"),
                 new(CommandKind.CreateTable, "create_table", "table", "columns", "data", "if_not_exists"),
                 new(CommandKind.DropTable, "drop_table", "table", "if_exists"),

@@ -120,6 +120,9 @@ internal static class QueryRequestParser
             case "table":
                 fields.Table = StrictJson.ReadText(ref reader, name);
                 break;
+            case "template":
+                fields.Template = StrictJson.ReadOptionalText(ref reader, name);
+                break;
             case "if_exists" or "if_not_exists":
                 fields.IsLenient = StrictJson.ReadFlag(ref reader, name);
                 break;

@@ -137,6 +137,12 @@ internal sealed class QueryService(ClusterNode node, ReadService reads, WriteSer
         CancellationToken cancellation
     )
     {
+        if (request.Operation is CopyDatabaseOperation && !schema.IsOpenTo(access.Client))
+        {
+            // The leader would say so only after the copy.
+            return Fail(schema.Refusal());
+        }
+
         // Every transaction goes through the leader and the log, even if it only reads.
         access.Require(TokenRole.Write, "Writing");
         var write = new WriteCommand
@@ -150,6 +156,11 @@ internal sealed class QueryService(ClusterNode node, ReadService reads, WriteSer
             Caller = access.BeginChange(),
         };
         var timeout = node.TimeoutOf(request.Timeout, access.Token);
+        if (write.Operation is CopyDatabaseOperation copy)
+        {
+            return new QueryOutcome.Ended(await node.Transfers.CopyAsync(copy, write, timeout, cancellation).ConfigureAwait(false));
+        }
+
         if (request.IsQueued)
         {
             // Its client is answered now, so it belongs to the database that has the name now.

@@ -57,6 +57,9 @@ internal sealed class RequestFields(CommandKind kind)
     /// <summary><c>if_exists</c> or <c>if_not_exists</c>.</summary>
     public bool IsLenient { get; set; }
 
+    /// <summary>The database of which a new one is a copy.</summary>
+    public string? Template { get; set; }
+
     /// <summary>Whether foreign keys are enforced: in a new database, or during this write.</summary>
     public bool ForeignKeys { get; set; } = true;
 
@@ -90,7 +93,13 @@ internal sealed class RequestFields(CommandKind kind)
             throw StrictJson.Bad("\"offline\": true cannot be combined with \"wait\": false. Nothing was done; omit one of them.");
         }
 
-        return Body() with
+        var body = Body();
+        if (body.Operation is CopyDatabaseOperation && !Waits)
+        {
+            throw StrictJson.Bad("A template cannot be copied with \"wait\": false. Nothing was done; omit that.");
+        }
+
+        return body with
         {
             Command = Kind,
             Id = Id,
@@ -120,7 +129,8 @@ internal sealed class RequestFields(CommandKind kind)
                     Database ?? throw Missing("database", "the name of the database"),
                     Kind == CommandKind.CreateDatabase,
                     IsLenient,
-                    ForeignKeys
+                    ForeignKeys,
+                    Template
                 ),
             },
             _ => StructuredRequest(),

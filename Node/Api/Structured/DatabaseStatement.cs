@@ -5,8 +5,8 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Api.Structured;
 
 /// <summary>
-/// <c>CREATE DATABASE [IF NOT EXISTS] x [WITH foreign_keys = on|off]</c> and <c>DROP DATABASE [IF EXISTS] x</c>, which SQLite does not
-/// have.
+/// <c>CREATE DATABASE [IF NOT EXISTS] x [TEMPLATE y | WITH foreign_keys = on|off]</c> and <c>DROP DATABASE [IF EXISTS] x</c>, which
+/// SQLite does not have.
 /// </summary>
 internal static class DatabaseStatement
 {
@@ -23,26 +23,21 @@ internal static class DatabaseStatement
             return null;
         }
 
-        var form = isCreate ? "CREATE DATABASE [IF NOT EXISTS] name [WITH foreign_keys = off]" : "DROP DATABASE [IF EXISTS] name";
+        var form = isCreate
+            ? "CREATE DATABASE [IF NOT EXISTS] name [TEMPLATE other | WITH foreign_keys = off]"
+            : "DROP DATABASE [IF EXISTS] name";
         var isLenient = tokens.TakeKeyword("IF");
         if (isLenient && ((isCreate && !tokens.TakeKeyword("NOT")) || !tokens.TakeKeyword("EXISTS")))
         {
             throw Bad($"\"IF\" must be followed by \"{(isCreate ? "NOT EXISTS" : "EXISTS")}\": {form}. Nothing was done.");
         }
 
-        if (tokens.Current.Kind is not (SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Text))
-        {
-            throw Bad(
-                $"The database name is missing or its closing quote is missing: {form}. Quote names that contain "
-                    + "\"-\" or begin with a digit. Nothing was done."
-            );
-        }
-
-        var name = tokens.Take().Text;
-        var foreignKeys = !isCreate || !tokens.TakeKeyword("WITH") || TakeForeignKeys(tokens, form);
+        var name = TakeName(tokens, form);
+        var template = isCreate && tokens.TakeKeyword("TEMPLATE") ? TakeName(tokens, form) : null;
+        var foreignKeys = !isCreate || template is not null || !tokens.TakeKeyword("WITH") || TakeForeignKeys(tokens, form);
         SkipSemicolons(tokens);
         return tokens.AtEnd
-            ? Operation(name, isCreate, isLenient, foreignKeys)
+            ? Operation(name, isCreate, isLenient, foreignKeys, template)
             : throw Bad(
                 $"Unexpected text after the statement: {form}. Send one such statement per request, and quote names "
                     + "that contain \"-\" or begin with a digit. Nothing was done."
@@ -54,19 +49,34 @@ internal static class DatabaseStatement
     /// <param name="isCreate">Whether to create it.</param>
     /// <param name="isLenient">Whether it is no error if there is nothing to do.</param>
     /// <param name="foreignKeys">Whether a new database enforces foreign keys.</param>
-    /// <exception cref="RequestRejectedException">The name is invalid, or the database cannot be created or dropped.</exception>
-    public static Operation Operation(string text, bool isCreate, bool isLenient, bool foreignKeys)
+    /// <param name="template">The name of the database to copy; null for an empty one.</param>
+    /// <exception cref="RequestRejectedException">A name is invalid, or the database cannot be created or dropped.</exception>
+    public static Operation Operation(string text, bool isCreate, bool isLenient, bool foreignKeys, string? template)
     {
-        if (!DatabaseName.TryParse(text, out var name))
-        {
-            throw Bad($"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done.");
-        }
-
+        var name = ReadName(text);
         var refusal = isCreate ? name.RefusalToCreate(isLenient) : name.RefusalToDrop();
         return refusal is not null ? throw new RequestRejectedException(refusal.Code, refusal.Detail)
-            : isCreate ? new CreateDatabaseOperation(name.Value, isLenient, foreignKeys)
-            : new DropDatabaseOperation(name.Value, isLenient);
+            : !isCreate ? new DropDatabaseOperation(name.Value, isLenient)
+            : template is null ? new CreateDatabaseOperation(name.Value, isLenient, foreignKeys)
+            : foreignKeys ? new CopyDatabaseOperation(name.Value, ReadTemplate(template).Value, isLenient)
+            : throw Bad("A copy enforces foreign keys if its template does. Nothing was done; omit \"foreign_keys\".");
     }
+
+    private static DatabaseName ReadName(string text) =>
+        DatabaseName.TryParse(text, out var name)
+            ? name
+            : throw Bad($"\"{text}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done.");
+
+    private static DatabaseName ReadTemplate(string text) =>
+        ReadName(text) is var name && name.RefusalToCopy() is { } refusal ? throw new RequestRejectedException(refusal) : name;
+
+    private static string TakeName(SqlTokens tokens, string form) =>
+        tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Text
+            ? tokens.Take().Text
+            : throw Bad(
+                $"The database name is missing or its closing quote is missing: {form}. Quote names that contain "
+                    + "\"-\" or begin with a digit. Nothing was done."
+            );
 
     private static bool TakeForeignKeys(SqlTokens tokens, string form)
     {

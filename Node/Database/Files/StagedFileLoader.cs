@@ -18,6 +18,12 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
             return refusal;
         }
 
+        if (load.Template is not null && list.Names.Contains(load.Name))
+        {
+            // The writer rejects it, unless its id shows that it has created this database.
+            return null;
+        }
+
         if (
             !DatabaseName.IsStaging(load.Staging)
             || !list.Names.Contains(load.Staging)

@@ -241,7 +241,18 @@ internal sealed class IdempotencyStore(
         writer.WriteBool(command.IsTransaction);
         if (command.Operation is { } operation)
         {
-            LogCommandCodec.WriteOperation(writer, operation);
+            // Each attempt to copy a template has its own file.
+            LogCommandCodec.WriteOperation(
+                writer,
+                operation is LoadDatabaseOperation { Template: not null } copy
+                    ? copy with
+                    {
+                        Staging = "",
+                        ByteCount = 0,
+                        ForeignKeys = true,
+                    }
+                    : operation
+            );
         }
 
         writer.WriteUnsigned((ulong)command.Statements.Count);

@@ -37,6 +37,8 @@ internal sealed class OperationExecutor(ClusterState state)
                 return null;
             case CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation when !rights.MayChangeSchema:
                 return new(FailureCode.NotMaster, "Only the master may create, replace and drop databases; send this to it.");
+            case LoadDatabaseOperation { Name: var name, Template: not null } when state.Registry.Contains(name):
+                return Exists(name);
             case LoadDatabaseOperation { Name: var name, Staging: var staging, ForeignKeys: var foreignKeys }:
                 if (!state.Registry.Contains(name))
                 {
@@ -52,7 +54,7 @@ internal sealed class OperationExecutor(ClusterState state)
                     return null;
                 }
 
-                return isOptional ? null : new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was changed.");
+                return isOptional ? null : Exists(name);
             case DropDatabaseOperation { Name: var name, IfExists: var isOptional }:
                 if (state.Registry.Contains(name))
                 {
@@ -81,4 +83,7 @@ internal sealed class OperationExecutor(ClusterState state)
                 throw new UnreachableException(operation.GetType().Name);
         }
     }
+
+    private static Failure Exists(string name) =>
+        new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was changed.");
 }

@@ -189,6 +189,11 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
                 new("CREATE DATABASE", null),
                 $"CREATE DATABASE \"{name}\"{(foreignKeys ? "" : " WITH foreign_keys = off")}"
             ),
+            LoadDatabaseOperation { Name: var name, Template: { } template } => (
+                name,
+                new("CREATE DATABASE", null),
+                $"CREATE DATABASE \"{name}\" TEMPLATE \"{template}\""
+            ),
             LoadDatabaseOperation { Name: var name } => (name, new("RESTORE DATABASE", null), $"RESTORE DATABASE \"{name}\""),
             DropDatabaseOperation { Name: var name } => (name, new("DROP DATABASE", null), $"DROP DATABASE \"{name}\""),
             var operation => throw new System.Diagnostics.UnreachableException(operation.GetType().Name),

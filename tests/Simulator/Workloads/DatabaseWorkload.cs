@@ -6,8 +6,8 @@ using DistDb.Tests.Checkers.Linearizability;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Creates a database, backs it up, changes it, restores the backup, and drops it, again and again. After each acknowledged step, a strong
-/// read on any node must show its effect.
+/// Creates a database, backs it up, changes it, copies it, restores the backup, and drops it, again and again. After each acknowledged step,
+/// a strong read on any node must show its effect.
 /// </summary>
 internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster)
 {
@@ -31,6 +31,7 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
             && await Backup.TryTakeAsync(Cluster, Name) is { } backup
             && await TryAsync(RandomCluster.Write(Name, $"UPDATE content SET number = {second}"))
             && await ShowsAsync(second)
+            && (Random.Next(2) == 0 || await TryCopyAsync(second))
             && (Random.Next(2) == 0 || await TryDropAsync())
             && await TryRestoreAsync(backup)
             && await ShowsAsync(first)
@@ -48,12 +49,40 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
         return await SendAsync(write) is WriteResult.Done;
     }
 
-    private async Task<bool> ShowsAsync(long number)
+    /// <summary>Uses the database as a template. The request is sent twice with one id, as after a lost response.</summary>
+    private async Task<bool> TryCopyAsync(long number)
     {
-        var rows = (await Cluster.QueryUntilDoneAsync(Name, Read)).Rows.Rows;
+        var copy = new CopyDatabaseOperation($"copy{Cluster.NextNumber()}", Name, IfNotExists: false);
+        var command = new WriteCommand { Caller = RandomCluster.Client, IdempotencyKey = copy.Name };
+        var (first, second) = (await CopyAsync(), await CopyAsync());
+        Require(
+            first is not WriteResult.Done(var index, _) || second is not WriteResult.Done(var repeated, _) || index == repeated,
+            $"{copy.Name} was created twice."
+        );
+        var isCopied = (first is WriteResult.Done || second is WriteResult.Done) && await ShowsAsync(number, copy.Name);
+        await SendAsync(RandomCluster.Write(new DropDatabaseOperation(copy.Name, IfExists: true)));
+        return isCopied;
+
+        async Task<WriteResult?> CopyAsync()
+        {
+            var process = await Cluster.DrawProcessAsync(machine => machine.Node!.Master == machine.Node.Id);
+            var result = await process.RequestAsync(node => node.Transfers.CopyAsync(copy, command, node.RequestTimeout, default));
+            Cluster.Count($"copy: {OutcomeOf(result)}");
+
+            // Another node may have become the master.
+            var failure = (result as WriteResult.NotDone)?.Failure;
+            Require(failure?.Detail.Contains("already exists", StringComparison.Ordinal) != true, $"{copy.Name} has lost its id.");
+            Cluster.Judge(process, $"copy {Name}", failure, FailureCode.Conflict, FailureCode.NotMaster);
+            return result;
+        }
+    }
+
+    private async Task<bool> ShowsAsync(long number, string? name = null)
+    {
+        var rows = (await Cluster.QueryUntilDoneAsync(name ??= Name, Read)).Rows.Rows;
         Require(
             rows is [[var found]] && found.Integer == number,
-            $"{Name} has {string.Join(", ", rows.Select(row => row[0]))}, not {number}."
+            $"{name} has {string.Join(", ", rows.Select(row => row[0]))}, not {number}."
         );
         return true;
     }
