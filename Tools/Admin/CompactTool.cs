@@ -84,7 +84,10 @@ internal static class CompactTool
     /// <summary>The databases that accept writes.</summary>
     private static async Task<IEnumerable<string>> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
     {
-        var all = await cluster.SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation);
-        return all.Databases.Where(d => d.Problem is null && d.Name != DatabaseName.HistoryQuery.Value).Select(d => d.Name);
+        var all = await cluster.SendAsync(
+            node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, cancellation),
+            cancellation
+        );
+        return all.Where(d => d.Problem is null && d.Name != DatabaseName.HistoryQuery.Value).Select(d => d.Name);
     }
 }

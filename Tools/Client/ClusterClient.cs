@@ -233,10 +233,24 @@ internal sealed class ClusterClient : IDisposable
     public Task<long> ExecAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
         SendAsync(node, Post(node, request), answer => answer.GetProperty("index").GetInt64(), cancellation);
 
-    /// <summary>Gets all databases and their schemas.</summary>
+    /// <summary>Gets databases, sorted by name.</summary>
+    /// <param name="names">Patterns with <c>*</c> and <c>?</c>, separated by commas.</param>
+    /// <param name="hasDetails">Whether to get their schemas, which opens each of them on the node.</param>
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
-    public Task<DatabasesAnswer> GetDatabasesAsync(Uri node, CancellationToken cancellation) =>
-        GetAsync(node, "/databases", ApiJsonContext.Default.DatabasesAnswer, cancellation);
+    public async Task<List<DatabaseAnswer>> GetDatabasesAsync(Uri node, string names, bool hasDetails, CancellationToken cancellation)
+    {
+        List<DatabaseAnswer> all = [];
+        for (string? after = ""; after is not null; )
+        {
+            var path =
+                $"/databases?names={Uri.EscapeDataString(names)}&details={(hasDetails ? "true" : "false")}&after={Uri.EscapeDataString(after)}";
+            var page = await GetAsync(node, path, ApiJsonContext.Default.DatabasesAnswer, cancellation);
+            all.AddRange(page.Databases);
+            after = page.Next;
+        }
+
+        return all;
+    }
 
     /// <summary>Streams a backup of one or all databases. The timeout applies to the first byte, and then between bytes.</summary>
     /// <param name="database">The database, or null for an archive of all.</param>

@@ -152,10 +152,13 @@ internal sealed class ShellCommands
     private async Task ShowDatabasesAsync(string[] arguments, CancellationToken cancellation)
     {
         var cluster = _session.Cluster;
-        var answer = await _session.SendAsync(node => cluster.Client.GetDatabasesAsync(node, cancellation), cancellation);
+        var answer = await _session.SendAsync(
+            node => cluster.Client.GetDatabasesAsync(node, "*", hasDetails: true, cancellation),
+            cancellation
+        );
         _session.Show(
             ["database", "bytes", "tables", "foreign_keys"],
-            answer.Databases.Select(database =>
+            answer.Select(database =>
                 new[]
                 {
                     SqlValue.From(database.Name),

@@ -265,9 +265,9 @@ internal sealed class ShellRunner
     /// <summary>Loads table names for completion in the background. Until they arrive, only keywords are completed.</summary>
     private void RefreshCompletion(CancellationToken cancellation)
     {
-        _completion.Database = _session.Database;
-        if (_session.HasChangedSchema)
+        if (_session.HasChangedSchema || _completion.Database != _session.Database)
         {
+            _completion.Database = _session.Database;
             _session.HasChangedSchema = false;
             _ = LearnNamesAsync(cancellation);
         }
@@ -278,7 +278,11 @@ internal sealed class ShellRunner
         try
         {
             var cluster = _session.Cluster;
-            _completion.Databases = await cluster.Client.GetDatabasesAsync(cluster.Current, cancellation);
+            _completion.Databases =
+            [
+                .. await cluster.Client.GetDatabasesAsync(cluster.Current, _session.Database, hasDetails: true, cancellation),
+                .. await cluster.Client.GetDatabasesAsync(cluster.Current, "*", hasDetails: false, cancellation),
+            ];
         }
         catch (Exception e) when (e is NodeException or OperationCanceledException or ObjectDisposedException)
         {

@@ -30,14 +30,14 @@ internal sealed class SqlCompletion(IReadOnlyList<ShellCommand> commands)
         "REFERENCES",
     };
 
-    /// <summary>The schemas of all databases; null until loaded.</summary>
-    public DatabasesAnswer? Databases { get; set; }
+    /// <summary>The current database with its schema, and then all databases; null until loaded.</summary>
+    public IReadOnlyList<DatabaseAnswer>? Databases { get; set; }
 
     /// <summary>The current database.</summary>
     public string Database { get; set; } = "main";
 
     private IReadOnlyList<TableAnswer> Tables =>
-        Databases?.Databases.FirstOrDefault(one => one.Name.Equals(Database, StringComparison.OrdinalIgnoreCase))?.Tables ?? [];
+        Databases?.FirstOrDefault(one => one.Name.Equals(Database, StringComparison.OrdinalIgnoreCase))?.Tables ?? [];
 
     /// <param name="before">The text before the cursor.</param>
     /// <returns>The start of the current word, and its completions.</returns>
@@ -93,7 +93,7 @@ internal sealed class SqlCompletion(IReadOnlyList<ShellCommand> commands)
         var command = before[..space];
         var choices = command switch
         {
-            ".use" => Databases?.Databases.Select(database => database.Name) ?? [],
+            ".use" => Databases?.Select(database => database.Name).Distinct() ?? [],
             ".tables" or ".schema" => Tables.Select(table => table.Name),
             _ => commands.FirstOrDefault(one => one.Name == command) is { Arguments: var arguments }
             && arguments.Contains('|', StringComparison.Ordinal)

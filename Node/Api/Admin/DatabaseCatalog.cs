@@ -30,18 +30,32 @@ internal sealed class DatabaseCatalog(ClusterNode node)
     // Unlike the size of the file, this includes the pages that are still in SQLite's write-ahead log.
     private const string BytesSql = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
 
+    /// <param name="selection">The databases to list.</param>
     /// <param name="access">The client's permissions; only its databases are listed.</param>
     /// <param name="memory">The memory reservation for the rows.</param>
     /// <exception cref="RequestRejectedException">A database cannot be read now, or the request timed out.</exception>
-    public async Task<DatabasesAnswer> ReadAsync(ClientAccess access, MemoryReservation memory, CancellationToken cancellationToken)
+    public async Task<DatabasesAnswer> ReadAsync(
+        DatabaseSelection selection,
+        ClientAccess access,
+        MemoryReservation memory,
+        CancellationToken cancellationToken
+    )
     {
         var deadline = node.Time.DeadlineAfter(node.RequestTimeout);
         var index = node.AcknowledgedIndex;
         List<DatabaseAnswer> databases = [];
-        var names = node.Databases.Where(access.MayUse).ToList();
+        var matching = node.Databases.Where(name => access.MayUse(name) && selection.Matches(name)).Order(StringComparer.Ordinal).ToList();
+        var names = matching.SkipWhile(name => string.CompareOrdinal(name, selection.After) <= 0).Take(selection.Limit).ToList();
+        var next = names is [.., var last] && last != matching[^1] ? last : null;
         var share = deadline;
         foreach (var name in names)
         {
+            if (!selection.HasDetails)
+            {
+                databases.Add(new(name, node.BytesOf(name), node.HasForeignKeys(name), node.FaultOf(name), []));
+                continue;
+            }
+
             // The schema of one database must not use up the time of the others, or hide them.
             share = name == names[^1] ? deadline : node.Time.DeadlineAfter(deadline.Remaining / 2);
             long? bytes = null;
@@ -60,7 +74,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
             }
         }
 
-        return new(databases, index.Value, node.Id.Value);
+        return new(databases, matching.Count, next, index.Value, node.Id.Value);
 
         // Returns null if the database was dropped in the meantime.
         async Task<List<TableAnswer>?> ReadTablesAsync(string database)

@@ -1,17 +1,19 @@
 namespace DistDb.Node.Api.Admin;
 
 /// <summary>The response of <c>GET /databases</c>.</summary>
-/// <param name="Databases">All databases of the cluster, by name.</param>
+/// <param name="Databases">A page of the selected databases, by name.</param>
+/// <param name="Total">The number of selected databases on all pages.</param>
+/// <param name="Next">The value of <c>after</c> for the next page; null on the last one.</param>
 /// <param name="Index">The log index that the response reflects at least.</param>
 /// <param name="Node">The node that responds.</param>
-internal sealed record DatabasesAnswer(IReadOnlyList<DatabaseAnswer> Databases, long Index, int Node);
+internal sealed record DatabasesAnswer(IReadOnlyList<DatabaseAnswer> Databases, int Total, string? Next, long Index, int Node);
 
 /// <summary>A database and its schema.</summary>
 /// <param name="Name">Its name, in lower case.</param>
-/// <param name="Bytes">Its size on the node that responds, including changes in SQLite's write-ahead log.</param>
+/// <param name="Bytes">Its size on the node that responds, with details including changes in SQLite's write-ahead log.</param>
 /// <param name="ForeignKeys">Whether it enforces foreign keys.</param>
 /// <param name="Problem">Why clients can only read it, or why its tables cannot be listed; otherwise null.</param>
-/// <param name="Tables">Tables, views and virtual tables, by name; without internal and shadow tables.</param>
+/// <param name="Tables">Tables, views and virtual tables, by name; without internal and shadow tables. Empty without details.</param>
 internal sealed record DatabaseAnswer(string Name, long Bytes, bool ForeignKeys, string? Problem, IReadOnlyList<TableAnswer> Tables);
 
 /// <summary>A table, view or virtual table.</summary>

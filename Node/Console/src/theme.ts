@@ -1,5 +1,8 @@
 import { createTheme, type CSSVariablesResolver } from '@mantine/core'
 
+/** A table has at most this many columns. A cluster can have far more databases, which the user finds by typing. */
+const optionsMax = 2000
+
 /** A dense layout with small text, small radii and one colour for actions. */
 export const theme = createTheme({
   primaryColor: 'blue',
@@ -19,8 +22,8 @@ export const theme = createTheme({
     PasswordInput: { defaultProps: { size: 'xs' } },
     NumberInput: { defaultProps: { size: 'xs' } },
     Textarea: { defaultProps: { size: 'xs' } },
-    Select: { defaultProps: { size: 'xs', allowDeselect: false, checkIconPosition: 'right' } },
-    Autocomplete: { defaultProps: { size: 'xs' } },
+    Select: { defaultProps: { size: 'xs', allowDeselect: false, checkIconPosition: 'right', limit: optionsMax } },
+    Autocomplete: { defaultProps: { size: 'xs', limit: optionsMax } },
     MultiSelect: { defaultProps: { size: 'xs' } },
     TagsInput: { defaultProps: { size: 'xs' } },
     Checkbox: { defaultProps: { size: 'xs' } },

@@ -5,6 +5,7 @@ import { ErrorAlert } from '../components/ErrorAlert'
 import { quoteName } from '../components/sqlValues'
 import { rowsText } from '../format'
 import { useConnection } from '../state/cluster'
+import { useDatabases } from '../state/request'
 import { hrefOf, useRoute } from '../state/route'
 import { separatorOf, separators } from './csv'
 import { summarize, type CsvColumn, type CsvSummary } from './csvColumns'
@@ -52,7 +53,7 @@ export function CsvForm(props: ImportFormProps) {
     return () => abort.abort()
   }, [file, separator])
 
-  const tables = (databases.find(d => d.name === database)?.tables ?? []).filter(t => t.kind === 'table')
+  const tables = (useDatabases(database).data?.databases.find(d => d.name === database)?.tables ?? []).filter(t => t.kind === 'table')
   const columns = summary?.columns ?? []
   const table = typedTable ?? suggestedTable(nameFrom(file), tables, columns)
   const existing = tables.find(t => t.name.toLowerCase() === table.trim().toLowerCase())
@@ -83,7 +84,14 @@ export function CsvForm(props: ImportFormProps) {
       run={run}
     >
       <Group gap="sm" align="flex-start">
-        <Select label="Database" value={database} data={usable.map(d => d.name)} onChange={name => setDatabase(name!)} className="grow" />
+        <Select
+          label="Database"
+          searchable={usable.length > 10}
+          value={database}
+          data={usable.map(d => d.name)}
+          onChange={name => setDatabase(name!)}
+          className="grow"
+        />
         <Autocomplete
           label="Table"
           value={table}

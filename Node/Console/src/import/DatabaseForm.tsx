@@ -95,7 +95,7 @@ export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kin
           }
           description={
             <Text span inherit c="red">
-              This deletes its {existing.tables.length} tables ({formatBytes(existing.bytes)}) on all nodes, and cannot be undone.
+              This deletes all its tables ({formatBytes(existing.bytes)}) on all nodes, and cannot be undone.
             </Text>
           }
           value={confirmed}

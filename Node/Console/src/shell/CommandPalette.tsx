@@ -43,7 +43,7 @@ export default function CommandPalette({ onClose, onShortcuts }: CommandPaletteP
   const isDark = useComputedColorScheme('light') === 'dark'
   useEffect(() => spotlight.open(), [])
 
-  const databases = (data?.databases ?? []).filter(d => d.name !== 'history_query')
+  const databases = (data?.databases ?? []).filter(d => d.name !== 'history_query' && data!.hasTables(d.name))
   const link = (label: string, href: string, description?: string): SpotlightActionData => ({
     id: href,
     label,

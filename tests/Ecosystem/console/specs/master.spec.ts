@@ -16,6 +16,30 @@ test('creates and drops a database, from any node @main', async ({ page, cluster
   await expect(page.locator('tr[data-database="shop"]')).toHaveCount(0)
 })
 
+test('copies a database, and finds it among more than a hundred @main', async ({ page, cluster }) => {
+  const names = Array.from({ length: 110 }, (_, i) => `many_${100 + i}`)
+  await Promise.all(names.map(database => cluster.send({ command: 'create_db', database })))
+  await cluster.send({ command: 'exec', database: 'many_209', query: "CREATE TABLE goods AS SELECT 'copied row' AS name" })
+  await open(page, cluster.url(0), 'master/databases')
+  await page.getByLabel('Search databases').fill('many_')
+  await expect(page.getByText('110 databases')).toBeVisible()
+  await page.getByRole('button', { name: 'Next' }).click()
+  await expect(page.locator('tr[data-database="many_150"]')).toBeVisible()
+  await page.getByRole('button', { name: 'Next' }).click()
+  await page.getByRole('button', { name: 'Copy many_209' }).click()
+  await page.getByLabel('Name of the copy').fill('many_210')
+  await page.getByRole('button', { name: 'Create copy' }).click()
+  await expect(page.locator('tr[data-database="many_210"]')).toContainText('goods')
+
+  await open(page, cluster.url(0), 'data')
+  await page.getByLabel('Search databases and tables').fill('y_210')
+  const tree = page.getByRole('navigation', { name: 'Databases' })
+  await tree.getByRole('link', { name: /^many_210/ }).click()
+  await tree.getByRole('link', { name: 'goods' }).click()
+  await expect(page.getByText('copied row')).toBeVisible()
+  await Promise.all([...names, 'many_210'].map(database => cluster.send({ command: 'drop_db', database })))
+})
+
 test('shows sizes that include the write-ahead log', async ({ page, cluster }) => {
   await cluster.send({ command: 'create_db', database: 'sized' })
   await cluster.send({ command: 'exec', database: 'sized', query: 'CREATE TABLE t (content BLOB)' })

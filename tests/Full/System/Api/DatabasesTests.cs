@@ -1,9 +1,11 @@
 using System.Text.Json;
+using Dapper;
+using DistDb.Data;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Api;
 
-/// <summary><c>GET /databases</c>.</summary>
+/// <summary><c>GET /databases</c>, and templates.</summary>
 [Collection(nameof(ApiTests))]
 public sealed class DatabasesTests(ApiCluster api)
 {
@@ -20,6 +22,74 @@ public sealed class DatabasesTests(ApiCluster api)
 
         Find(answer, "hiding").GetProperty("problem").GetString().Should().StartWith("Its tables cannot be listed");
         Find(answer, "main").GetProperty("problem").GetString().Should().BeNull();
+    }
+
+    [Fact]
+    public async Task Databases_are_listed_in_pages_and_by_patterns()
+    {
+        string[] names = ["paged-b", "paged1", "paged_a", "pagedz"];
+        foreach (var name in names)
+        {
+            await DoAsync("main", $"CREATE DATABASE \"{name}\"");
+        }
+
+        await DoAsync("pagedz", "CREATE TABLE t (a)");
+
+        var first = (await Cluster.Master.GetAsync("/databases?names=PAGED*&limit=3")).Json;
+        Names(first.GetProperty("databases")).Should().Equal(names[..3]);
+        first.GetProperty("total").GetInt32().Should().Be(4);
+        var last = await Cluster.Master.GetAsync($"/databases?names=paged*&limit=3&after={first.GetProperty("next")}");
+        Names(Find(last, "pagedz").GetProperty("tables")).Should().Equal("t");
+        last.Json.GetProperty("next").GetString().Should().BeNull();
+        var brief = await Cluster.Master.GetAsync("/databases?names=paged?,main&details=false");
+        Names(brief.Json.GetProperty("databases")).Should().Equal("main", "paged1", "pagedz");
+        Names(Find(brief, "pagedz").GetProperty("tables")).Should().BeEmpty();
+        foreach (var wrong in (string[])["limit=0", "limit=x", "details=some", $"names={new string('*', 200)}"])
+        {
+            (await Cluster.Master.GetAsync($"/databases?{wrong}")).Status.Should().Be(400, wrong);
+        }
+    }
+
+    [Fact]
+    public async Task The_provider_copies_a_template_through_a_follower_although_the_answer_is_lost()
+    {
+        await DoAsync("main", "CREATE DATABASE model");
+        await DoAsync("model", "CREATE VIRTUAL TABLE docs USING fts5 (body)");
+        await DoAsync("model", "INSERT INTO docs VALUES ('hello world')");
+        var calls = new RecordingTransport();
+        await using var connection = await calls.CreateSource($"Servers={Cluster[2].Address};Database=model-7").OpenConnectionAsync();
+        calls.OnCall = async (_, send) =>
+        {
+            // Only the master's answer, to which the follower's error leads.
+            await send(null);
+            calls.OnCall = null;
+            throw RecordingTransport.Lost;
+        };
+
+        await connection.CreateDatabaseAsync("Model-7", template: "model");
+
+        (await connection.ExecuteScalarAsync<string>("SELECT body FROM docs('world')")).Should().Be("hello world");
+        (await connection.Awaiting(c => c.CreateDatabaseAsync("model-7", "model")).Should().ThrowAsync<DistDbException>())
+            .Which.Code.Should()
+            .Be("conflict");
+    }
+
+    [Theory]
+    [InlineData("CREATE DATABASE x TEMPLATE nowhere", "The template \"nowhere\" does not exist")]
+    [InlineData("CREATE DATABASE x TEMPLATE x", "The template \"x\" does not exist")]
+    [InlineData("CREATE DATABASE x TEMPLATE history_query", "cannot copy")]
+    [InlineData("CREATE DATABASE x TEMPLATE _distdb_cluster", "cannot copy")]
+    [InlineData("CREATE DATABASE x TEMPLATE '../main'", "not a valid database name")]
+    [InlineData("CREATE DATABASE x TEMPLATE", "name is missing")]
+    [InlineData("CREATE DATABASE x TEMPLATE main WITH foreign_keys = off", "Unexpected text")]
+    [InlineData("CREATE DATABASE main TEMPLATE main", "always exists")]
+    public async Task A_wrong_template_creates_nothing(string sql, string error)
+    {
+        var answer = await Cluster.Master.ExecAsync(sql);
+
+        answer.Status.Should().BeInRange(400, 409);
+        answer.Json.GetProperty("detail").GetString().Should().Contain(error);
+        (await Cluster.Master.GetAsync("/databases?names=x")).Json.GetProperty("total").GetInt32().Should().Be(0);
     }
 
     [Fact]

@@ -98,7 +98,7 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
             label="Database to restore"
             description="You can also type the name of a dropped database."
             data={names.filter(n => n !== 'history_query')}
-            filter={({ options }) => options}
+            filter={({ options, limit }) => options.slice(0, limit)}
             value={source}
             onChange={setSource}
             required

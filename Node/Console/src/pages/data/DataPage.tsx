@@ -24,8 +24,9 @@ import './data.css'
 /** The schema of all databases as a tree, and the rows of a table. */
 export default function DataPage() {
   const [, database, table] = useRoute()
-  const { data, error, reload } = useDatabases()
+  const { data, error, reload } = useDatabases(database ?? 'main')
   const databases = data?.databases
+  const isLoadingTables = databases?.some(d => d.name === database && !data!.hasTables(d.name))
   const session = useSession()
   const [failure, setFailure] = useState<unknown>(null)
   return (
@@ -46,14 +47,14 @@ export default function DataPage() {
       {failure !== null && <ErrorAlert error={failure} />}
       <div className="data-page" data-chosen={database !== undefined || undefined}>
         <section className="panel data-tree">
-          {databases ? (
-            <SchemaTree databases={databases} database={database ?? firstOf(databases)?.name} table={table} round={databases} />
+          {data ? (
+            <SchemaTree {...data} database={database ?? firstOf(data.databases)?.name} table={table} round={databases} />
           ) : (
             <Skeleton height={200} m="xs" />
           )}
         </section>
         <section className="panel data-main" aria-label={table ?? 'Table'}>
-          {databases && <Chosen databases={databases} database={database} table={table} />}
+          {databases && !isLoadingTables && <Chosen databases={databases} database={database} table={table} />}
         </section>
       </div>
     </Page>

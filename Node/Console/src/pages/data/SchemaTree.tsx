@@ -1,14 +1,16 @@
 import { ActionIcon, Group, TextInput, UnstyledButton } from '@mantine/core'
 import { useState } from 'react'
 import type { Database, Table } from '../../api/types'
-import { formatBytes } from '../../format'
+import { formatBytes, formatInteger } from '../../format'
 import { DownIcon, KeyIcon, PlusIcon, SearchIcon } from '../../icons'
-import { hrefOf, withParams } from '../../state/route'
+import { follow, hrefOf, withParams } from '../../state/route'
 import { useSession } from '../../state/session'
 import { useSchemaObjects, type SchemaObject } from './useSchemaObjects'
 
 interface SchemaTreeProps {
   databases: readonly Database[]
+  /** Whether the tables of a database are known. Those of the others are loaded when it is opened. */
+  hasTables: (name: string) => boolean
   /** The database and table that are open. */
   database: string | undefined
   table: string | undefined
@@ -16,18 +18,26 @@ interface SchemaTreeProps {
   round: unknown
 }
 
+const shownMax = 100
+
 /** A tree of databases, their tables and views, and the columns, indexes and triggers of these. */
-export function SchemaTree({ databases, database, table, round }: SchemaTreeProps) {
+export function SchemaTree({ databases, hasTables, database, table, round }: SchemaTreeProps) {
   const [search, setSearch] = useState('')
   const mayCreate = useSession().can('schema')
   const isOwn = database !== undefined && database !== 'history_query'
   const wanted = search.trim().toLowerCase()
+  const hasMany = databases.length > shownMax
+  const isByName = (d: Database) => hasMany && d.name.includes(wanted)
+  const found = databases.filter(d => !hasMany || isByName(d) || d.tables.some(t => t.name.toLowerCase().includes(wanted)))
+  // The open database comes first if it would be cut off.
+  const shown = [...found.slice(shownMax).filter(d => d.name === database), ...found.slice(0, shownMax)]
+  const searched = hasMany ? 'Search databases and tables' : 'Search tables'
   return (
     <nav aria-label="Databases">
       <Group gap={6} m="xs" wrap="nowrap">
         <TextInput
-          aria-label="Search tables"
-          placeholder="Search tables"
+          aria-label={searched}
+          placeholder={searched}
           leftSection={<SearchIcon size={14} />}
           value={search}
           onChange={event => setSearch(event.currentTarget.value)}
@@ -47,18 +57,19 @@ export function SchemaTree({ databases, database, table, round }: SchemaTreeProp
         )}
       </Group>
       <ul className="tree">
-        {databases.map(d => (
+        {shown.map(d => (
           <DatabaseBranch
             key={d.name}
             database={d}
-            tables={d.tables.filter(t => t.name.toLowerCase().includes(wanted))}
+            tables={hasTables(d.name) ? d.tables.filter(t => isByName(d) || t.name.toLowerCase().includes(wanted)) : null}
             isOpenAtFirst={d.name === (database ?? 'main') || databases.length === 1}
-            isSearched={wanted !== ''}
+            isSearched={wanted !== '' && !isByName(d)}
             isOpenDatabase={d.name === database}
             chosenTable={d.name === database ? table : undefined}
             round={round}
           />
         ))}
+        {found.length > shown.length && <li className="tree-leaf">{formatInteger(found.length - shown.length)} more; search by name</li>}
       </ul>
     </nav>
   )
@@ -66,7 +77,8 @@ export function SchemaTree({ databases, database, table, round }: SchemaTreeProp
 
 interface DatabaseBranchProps {
   database: Database
-  tables: readonly Table[]
+  /** Null if they are not known. */
+  tables: readonly Table[] | null
   isOpenAtFirst: boolean
   isSearched: boolean
   /** True if the database or one of its tables is open. */
@@ -77,12 +89,18 @@ interface DatabaseBranchProps {
 
 function DatabaseBranch({ database, tables, isOpenAtFirst, isSearched, isOpenDatabase, chosenTable, round }: DatabaseBranchProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst)
-  const isShown = isSearched ? tables.length > 0 : isOpen || chosenTable !== undefined
+  const isShown = tables !== null && (isSearched ? tables.length > 0 : isOpen || chosenTable !== undefined)
+  const toggle = () => {
+    setOpen(!isShown)
+    if (tables === null) {
+      follow(hrefOf('data', database.name))
+    }
+  }
   const objects = useSchemaObjects(isShown ? database.name : null, round)
   return (
     <li>
       <div className="tree-row" data-chosen={(isOpenDatabase && chosenTable === undefined) || undefined}>
-        <Toggle isOpen={isShown} onToggle={() => setOpen(!isShown)} label={`Tables of ${database.name}`} />
+        <Toggle isOpen={isShown} onToggle={toggle} label={`Tables of ${database.name}`} />
         <a href={hrefOf('data', database.name)} onClick={() => setOpen(true)}>
           <b>{database.name}</b> <small>{formatBytes(database.bytes)}</small>{' '}
           {database.problem !== null && (

@@ -3,6 +3,7 @@ import { queryRows } from '../../api/queryRows'
 import type { DatabasesAnswer, Table } from '../../api/types'
 import { quoteName } from '../../components/sqlValues'
 import { rowsText } from '../../format'
+import { databasesPath } from '../../state/request'
 import type { ChosenRows } from './editing'
 import { readForeignKeys, type ForeignKey } from './foreignKeys'
 
@@ -15,7 +16,7 @@ export async function cascadesOf(
   rows: readonly ChosenRows[],
   signal: AbortSignal,
 ): Promise<string[]> {
-  const { databases } = await connection.request<DatabasesAnswer>('/databases', { signal })
+  const { databases } = await connection.request<DatabasesAnswer>(databasesPath(database), { signal })
   const { tables = [], foreign_keys: isEnforced = false } = databases.find(d => d.name === database) ?? {}
   const allKeys = isEnforced ? await readForeignKeys(connection, database, tables, signal) : []
 

@@ -1,30 +1,34 @@
 import { Button, Group, Table, Text, TextInput } from '@mantine/core'
+import { useDebouncedValue } from '@mantine/hooks'
 import { notifications } from '@mantine/notifications'
 import { useState, type FormEvent } from 'react'
+import { longTimeoutMs } from '../../api/connection'
 import { writesAtOnce } from '../../api/target'
-import type { Database, WriteAnswer } from '../../api/types'
+import type { Database, DatabasesAnswer, WriteAnswer } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { ImportButton } from '../../components/ImportButton'
 import { newId } from '../../components/newId'
 import { Panel } from '../../components/Panel'
 import { right, ScrollTable } from '../../components/ScrollTable'
-import { formatBytes } from '../../format'
-import { DownloadIcon } from '../../icons'
+import { formatBytes, formatInteger } from '../../format'
+import { DownloadIcon, SearchIcon } from '../../icons'
 import { useAction } from '../../state/action'
 import { useBackups } from '../../state/backup'
 import { useConnection, useConnectionState, useMasterOrigin } from '../../state/cluster'
 import { hrefOf } from '../../state/route'
-import { useDatabases } from '../../state/request'
-import { showSchemaChange } from '../../state/schema'
+import { databasesPath, useGet } from '../../state/request'
+import { showSchemaChange, useSchemaRound } from '../../state/schema'
 import { useSession } from '../../state/session'
+import { CopyDialog } from './CopyDialog'
 
 const shownTablesMax = 8
+const pageSize = 50
 
 /** Databases that always exist and cannot be dropped. */
 const builtIn = ['main', 'history_query']
 
-/** Creates and drops databases, and downloads backups from the connected node. */
+/** Lists, creates, copies and drops databases, and downloads backups from the connected node. */
 export function DatabasesTab() {
   const connection = useConnection()
   const session = useSession()
@@ -32,15 +36,22 @@ export function DatabasesTab() {
   const node = useConnectionState('node')
   const master = useMasterOrigin()
   const isDownloading = backups.status?.phase === 'running'
-  const { data, error } = useDatabases()
+  const [search, setSearch] = useState('')
+  const [searched] = useDebouncedValue(search.trim(), 150)
+  /** The last name of each earlier page. */
+  const [earlier, setEarlier] = useState<readonly string[]>([])
+  const path = databasesPath(`*${searched}*`, { after: earlier.at(-1) ?? '', limit: String(pageSize) })
+  const { data, error, isLoading } = useGet<DatabasesAnswer>(path, useSchemaRound())
+  const [template, setTemplate] = useState<string | null>(null)
   const [name, setName] = useState('')
   const { isBusy, error: failure, run } = useAction()
   const [doomed, setDoomed] = useState<string | null>(null)
-  const send = async (command: 'create_db' | 'drop_db', database: string) => {
+  const send = async (command: 'create_db' | 'drop_db', database: string, fields = {}) => {
     const { index } = await connection.request<WriteAnswer>('/query', {
       method: 'POST',
       ...(master !== null && { base: master }),
-      body: { command, database, id: newId() },
+      isLong: 'timeout_ms' in fields,
+      body: { command, database, id: newId(), ...fields },
     })
     await showSchemaChange(connection, database, index)
     notifications.show({ message: `Database "${database}" ${command === 'create_db' ? 'created' : 'dropped'}` })
@@ -90,6 +101,29 @@ export function DatabasesTab() {
           )
         }
       >
+        {data && (search !== '' || earlier.length > 0 || data.total > 10) && (
+          <Group gap="xs" p="sm">
+            <TextInput
+              aria-label="Search databases"
+              placeholder="Search databases"
+              leftSection={<SearchIcon size={14} />}
+              value={search}
+              onChange={event => {
+                setSearch(event.currentTarget.value)
+                setEarlier([])
+              }}
+            />
+            <Text size="sm" c="dimmed" flex={1}>
+              {formatInteger(data.total)} {data.total === 1 ? 'database' : 'databases'}
+            </Text>
+            <Button variant="default" disabled={earlier.length === 0 || isLoading} onClick={() => setEarlier(earlier.slice(0, -1))}>
+              Previous
+            </Button>
+            <Button variant="default" disabled={data.next === null || isLoading} onClick={() => setEarlier([...earlier, data.next!])}>
+              Next
+            </Button>
+          </Group>
+        )}
         <ScrollTable label="All databases" columns={['Name', right('Size'), 'Tables', '']}>
           {(data?.databases ?? []).map(database => (
             <Table.Tr key={database.name} data-database={database.name}>
@@ -114,6 +148,16 @@ export function DatabasesTab() {
                     >
                       Download
                     </Button>
+                    {database.name !== 'history_query' && (
+                      <Button
+                        variant="default"
+                        size="compact-xs"
+                        aria-label={`Copy ${database.name}`}
+                        onClick={() => setTemplate(database.name)}
+                      >
+                        Copy
+                      </Button>
+                    )}
                     {!builtIn.includes(database.name) && (
                       <Button
                         variant="default"
@@ -138,6 +182,13 @@ export function DatabasesTab() {
           </Text>
         )}
       </Panel>
+      {template && (
+        <CopyDialog
+          template={template}
+          onConfirm={copy => send('create_db', copy, { template, timeout_ms: longTimeoutMs })}
+          onClose={() => setTemplate(null)}
+        />
+      )}
       {doomed && (
         <ConfirmDialog
           title={`Drop ${doomed}`}

@@ -47,10 +47,10 @@ export default function SqlPage() {
   const connection = useConnection()
   const session = useSession()
   const nodes = useNodes()
-  const { data, error, reload } = useDatabases()
-  const databases = data?.databases ?? noDatabases
   const queries = useTabs()
   const { tabs, current, choose, open, change, close, closed, reopen } = queries
+  const { data, error, reload } = useDatabases(current.database)
+  const databases = data?.databases ?? noDatabases
   useQueryLink(queries)
   const history = useQueryHistory()
   const saved = useSavedQueries()
