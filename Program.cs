@@ -7,6 +7,7 @@ using DistDb.Tools.Admin;
 using DistDb.Tools.Backup;
 using DistDb.Tools.Bench;
 using DistDb.Tools.Launcher;
+using DistDb.Tools.Migrate;
 using DistDb.Tools.NodeCommands;
 using DistDb.Tools.Shell;
 using DistDb.Tools.ShowAll;
@@ -61,6 +62,7 @@ internal static class Program
 
         root.Add(ClusterTool.Create());
         root.Add(ShellTool.Create());
+        root.Add(MigrateTool.Create());
         root.Add(StatusTool.Create());
         root.Add(HealthTool.Create());
         root.Add(DoctorTool.Create());

@@ -13,12 +13,6 @@ namespace DistDb.Tools.Shell;
 /// </summary>
 internal sealed class ShellSession : IAsyncDisposable
 {
-    /// <summary>How long to retry a request; long enough for an election.</summary>
-    private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(10);
-
-    /// <summary>Enough to migrate a large table. Not more, because a write cannot be cancelled, and blocks all others.</summary>
-    private static readonly TimeSpan _statementTimeout = TimeSpan.FromMinutes(10);
-
     private static readonly Style _quiet = new(Color.Grey);
 
     private readonly DistDbConnection _connection;
@@ -33,12 +27,18 @@ internal sealed class ShellSession : IAsyncDisposable
         (Cluster, Settings, Output, Errors, _isInteractive) = (cluster, settings, output, notes, isInteractive);
         (_notes, _isTerminal) = (ToolConsole.Create(notes), ToolConsole.Create(output).Profile.Out.IsTerminal);
         var options = new DistDbConnectionStringBuilder { CommandTimeout = (int)Timeout.TotalSeconds };
-        _connection = new(options.ConnectionString, Cluster.CreateProviderCluster(_retryTime))
+        _connection = new(options.ConnectionString, Cluster.CreateProviderCluster(RetryTime))
         {
             Session = { TransactionDuration = Timeout },
         };
         _connection.Open();
     }
+
+    /// <summary>How long to retry a request; long enough for an election.</summary>
+    public static TimeSpan RetryTime { get; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>Enough to migrate a large table. Not more, because a write cannot be cancelled, and blocks all others.</summary>
+    public static TimeSpan StatementTimeout { get; } = TimeSpan.FromMinutes(10);
 
     public ClusterConnection Cluster { get; }
 
@@ -83,7 +83,7 @@ internal sealed class ShellSession : IAsyncDisposable
         : IsInTransaction ? "The transaction was not committed, so it has had no effect."
         : null;
 
-    private TimeSpan Timeout => Settings.TimeoutOr(_statementTimeout);
+    private TimeSpan Timeout => Settings.TimeoutOr(StatementTimeout);
 
     /// <summary>Runs statements up to the first that fails, and prints their rows.</summary>
     /// <param name="statements">One statement, or several of one transaction.</param>
@@ -208,7 +208,7 @@ internal sealed class ShellSession : IAsyncDisposable
 
     /// <summary>Sends a request that is no SQL to the current node, or to another if that fails.</summary>
     public Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation) =>
-        Cluster.SendAsync(send, cancellation, _retryTime);
+        Cluster.SendAsync(send, cancellation, RetryTime);
 
     /// <summary>Prints a message, but only at an interactive prompt.</summary>
     public void Note(string text)
@@ -238,7 +238,7 @@ internal sealed class ShellSession : IAsyncDisposable
         if (_connection.Cluster.Current != Cluster.Current)
         {
             // A shell command has chosen another node.
-            _connection.MoveTo(Cluster.CreateProviderCluster(_retryTime));
+            _connection.MoveTo(Cluster.CreateProviderCluster(RetryTime));
         }
 
         await using var command = _connection.CreateCommand();

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using DistDb.Data;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
@@ -14,6 +15,7 @@ internal static class ShellTool
             HelpName = "name",
             DefaultValueFactory = _ => "main",
         };
+        var pattern = MatchingDatabases.CreateOption("Run the queries of -c in");
         var statements = new Option<string[]>("--command", "-c")
         {
             Description = "Run this SQL or shell command, such as .tables; may be repeated",
@@ -39,13 +41,25 @@ internal static class ShellTool
               distdb shell -c "SELECT count(*) FROM users"
               distdb shell --csv < report.sql > report.csv
               distdb shell -c .dump > main.sql
+              distdb shell --databases 'shop_*' -c "SELECT count(*) FROM orders"
             """
         )
         {
             database,
+            pattern,
             statements,
             consistency,
         };
+        command.Validators.Add(result =>
+        {
+            if (
+                result.GetResult(pattern) is not null
+                && (result.GetResult(statements) is null || result.GetResult(database) is { Implicit: false })
+            )
+            {
+                result.AddError("Use --databases with -c, and without --database.");
+            }
+        });
         connection.AddTo(command, hasTable: true);
         command.SetTool(
             async (parsed, cancellation) =>
@@ -60,14 +74,27 @@ internal static class ShellTool
                     configuration.Output == Console.Out && !isInteractive
                         ? new StreamWriter(Console.OpenStandardOutput(), bufferSize: 65_536)
                         : configuration.Output;
+                var isStrong = parsed.GetValue(consistency) == "strong";
+                var mode =
+                    settings.Json ? OutputMode.Json
+                    : settings.Csv ? OutputMode.Csv
+                    : OutputMode.Table;
+                if (parsed.GetValue(pattern) is { } names)
+                {
+                    var timeout = settings.TimeoutOr(ShellSession.StatementTimeout);
+                    using var databases = new MatchingDatabases(cluster, names, timeout, ShellSession.RetryTime);
+                    var level = isStrong ? DistDbConsistency.Strong : DistDbConsistency.Local;
+                    return await new ManyDatabasesShell(databases, level, mode, output, configuration.Error).RunAsync(
+                        scripts,
+                        cancellation
+                    );
+                }
+
                 await using var session = new ShellSession(cluster, settings, output, configuration.Error, isInteractive)
                 {
-                    IsStrong = parsed.GetValue(consistency) == "strong",
+                    IsStrong = isStrong,
                     Database = parsed.GetValue(database)!,
-                    Mode =
-                        settings.Json ? OutputMode.Json
-                        : settings.Csv ? OutputMode.Csv
-                        : OutputMode.Table,
+                    Mode = mode,
                 };
                 cluster.Moved = node =>
                     configuration.Error.WriteLine(

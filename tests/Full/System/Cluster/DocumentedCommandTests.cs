@@ -55,6 +55,8 @@ public sealed class DocumentedCommandTests : IDisposable
         );
         await File.WriteAllTextAsync(Path.Combine(_folder.FullName, "people.csv"), "name,age\nAnn,41\n");
         await File.WriteAllTextAsync(Path.Combine(_folder.FullName, "report.sql"), "SELECT count(*) AS users FROM users;\n");
+        await File.WriteAllTextAsync(Path.Combine(_folder.CreateSubdirectory("migrations").FullName, "1.sql"), "CREATE TABLE users (a);");
+        (await cluster.Master.ExecAsync("CREATE DATABASE shop_1")).IsOk.Should().BeTrue();
 
         var commands = _documents.SelectMany(CommandsOf).ToList();
         commands.Should().HaveCountGreaterThan(15);

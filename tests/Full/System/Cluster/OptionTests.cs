@@ -98,6 +98,11 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("send-dummy --count 3 --concurrency 2 --to 1 --prefix option --retry-for 20", "3");
         await ShouldPrintAsync("shell --database main --consistency strong --command \"SELECT name FROM items\"", "chair");
         await ShouldPrintAsync("shell --command \"SELECT count(*) AS n FROM users WHERE username LIKE 'option%'\" --csv", "n\r\n6");
+        await ShouldPrintAsync("shell --databases m* --command \"SELECT name FROM items\"", "chair");
+        await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "1_notes.sql"), "CREATE TABLE notes (a)");
+        await ShouldPrintAsync("migrate {folder} --databases main --check", "1 would succeed");
+        await ShouldPrintAsync("migrate {folder} --databases main --parallel 2 --keep-going", "1 migrated");
+        await ShouldPrintAsync("migrate {folder} --databases main --status", "1_notes.sql");
         await ShouldPrintAsync("status", "node");
         await ShouldPrintAsync("status --csv", ",");
         await ShouldPrintAsync("health", "ready");
@@ -333,6 +338,7 @@ public sealed class OptionTests : IDisposable
         string[] commands =
         [
             "shell -c .tables",
+            "migrate {folder} --databases main",
             "status",
             "health",
             "show-all",

@@ -1,0 +1,97 @@
+using System.CommandLine;
+using DistDb.Data;
+using DistDb.Node.Api.Admin;
+using DistDb.Node.Commands;
+
+namespace DistDb.Tools.Client;
+
+/// <summary>
+/// The databases whose names match the option <c>--databases</c>. Their connections share one WebSocket to each node. All members but
+/// <see cref="ListAsync"/> and <see cref="RequireAsync"/> are thread-safe.
+/// </summary>
+internal sealed class MatchingDatabases : IDisposable
+{
+    /// <summary>The most names in a line that only gives an overview.</summary>
+    private const int NamesShownMax = 10;
+
+    private readonly ClusterConnection _cluster;
+    private readonly Data.Cluster _provider;
+    private readonly string _pattern;
+    private readonly TimeSpan _timeout;
+    private readonly string _connectionString;
+
+    /// <param name="cluster">The cluster.</param>
+    /// <param name="pattern">A name, in which <c>*</c> stands for any characters, and <c>?</c> for one.</param>
+    /// <param name="timeout">The time limit of statements and transactions.</param>
+    /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
+    public MatchingDatabases(ClusterConnection cluster, string pattern, TimeSpan timeout, TimeSpan retryTime)
+    {
+        (_cluster, _pattern, _timeout) = (cluster, pattern, timeout);
+        _provider = cluster.CreateProviderCluster(retryTime);
+        _connectionString = new DistDbConnectionStringBuilder { CommandTimeout = (int)timeout.TotalSeconds }.ConnectionString;
+    }
+
+    /// <summary>Creates the option for the pattern.</summary>
+    /// <param name="purpose">What the command does, such as "Migrate".</param>
+    public static Option<string> CreateOption(string purpose) =>
+        new("--databases")
+        {
+            Description = $"{purpose} all databases whose names match; * stands for any characters, and ? for one",
+            HelpName = "pattern",
+        };
+
+    /// <summary>Whether a failure is not about one database, so that all others would fail too, each after a long wait.</summary>
+    public static bool AffectsAll(DistDbException failure) =>
+        failure.Code is DistDbException.Unreachable or "no_quorum" or "not_master" or "unauthorized";
+
+    /// <summary>Joins the first names, and counts the others.</summary>
+    public static string Abbreviate(IReadOnlyCollection<string> names) =>
+        string.Join(", ", names.Take(NamesShownMax))
+        + (names.Count > NamesShownMax ? FormattableString.Invariant($" and {names.Count - NamesShownMax:N0} more") : "");
+
+    /// <summary>Lists the matching databases that the token may use, by name, without their tables.</summary>
+    /// <exception cref="NodeException">The request failed.</exception>
+    public Task<List<DatabaseAnswer>> ListAsync(CancellationToken cancellation) =>
+        _cluster.SendAsync(node => ReadListAsync(node, _pattern, cancellation), cancellation, _provider.RetryTimeMax);
+
+    /// <inheritdoc cref="ListAsync"/>
+    /// <exception cref="ToolException">There is none, which is more likely a mistake than an empty job.</exception>
+    public async Task<List<DatabaseAnswer>> RequireAsync(CancellationToken cancellation) =>
+        await ListAsync(cancellation) is { Count: > 0 } databases
+            ? databases
+            : throw new ToolException(
+                $"No database matches \"{_pattern}\". Nothing was done; check the pattern and the token's databases, and put the pattern "
+                    + "in quotes, so that your shell does not replace it.",
+                ExitCode.Failure
+            );
+
+    /// <summary>Opens a connection. That sends nothing.</summary>
+    /// <param name="database">The database's name.</param>
+    /// <param name="consistency">The consistency of its reads.</param>
+    public DistDbConnection Open(string database, DistDbConsistency consistency)
+    {
+        var connection = new DistDbConnection(_connectionString, _provider)
+        {
+            Consistency = consistency,
+            Session = { TransactionDuration = _timeout },
+        };
+        connection.ChangeDatabase(database);
+        connection.Open();
+        return connection;
+    }
+
+    /// <summary>Whether a read has failed because its database was dropped after it was listed.</summary>
+    /// <exception cref="NodeException">The node did not respond.</exception>
+    public async Task<bool> IsDroppedAsync(string database, DistDbException failure, CancellationToken cancellation) =>
+        failure.Code == "no_such_database"
+        // A token for some databases loses the dropped one, and the node then does not reveal whether it exists.
+        || (failure is { Code: "forbidden", Server: { } node } && await ReadListAsync(node, database, cancellation) is []);
+
+    /// <summary>Closes the WebSockets.</summary>
+    public void Dispose() => _provider.Network.Close();
+
+    private async Task<List<DatabaseAnswer>> ReadListAsync(Uri node, string pattern, CancellationToken cancellation) =>
+        (await _cluster.Client.GetDatabasesAsync(node, pattern, hasDetails: false, cancellation)).FindAll(database =>
+            database.Name != DatabaseName.HistoryQuery.Value
+        );
+}

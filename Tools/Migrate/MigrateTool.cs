@@ -1,0 +1,101 @@
+using System.CommandLine;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Migrate;
+
+/// <summary><c>distdb migrate</c>: applies a folder of numbered SQL files to many databases.</summary>
+internal static class MigrateTool
+{
+    /// <summary>Enough to rebuild a large table.</summary>
+    private static readonly TimeSpan _fileTimeout = TimeSpan.FromHours(1);
+
+    /// <summary>Long enough for an election, and for a restart of the master.</summary>
+    private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(30);
+
+    /// <summary>Creates the command.</summary>
+    public static Command Create()
+    {
+        var folder = new Argument<string>("folder") { Description = "Folder with numbered SQL files, such as 0001_users.sql" };
+        var pattern = MatchingDatabases.CreateOption("Migrate");
+        pattern.Required = true;
+        var check = new Option<bool>("--check") { Description = "Rehearse the pending files, and list the databases that would fail" };
+        var status = new Option<bool>("--status") { Description = "Group the databases by version, and show schemas that differ" };
+        var keepGoing = new Option<bool>("--keep-going") { Description = "Migrate the other databases after one has failed" };
+
+        // Enough for many writes to share each sync of the log. A node writes to at most 64 databases at a time, also for applications.
+        var parallel = IntegerOption.Create("--parallel", "Databases at the same time", "count", 32, 1, 256);
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "migrate",
+            """
+            Apply numbered SQL files to many databases
+
+            Each file is one transaction in each database, and is recorded there. After a failure or an interruption, run the command again.
+
+            Examples:
+              distdb migrate migrations --databases 'shop_*' --check
+              distdb migrate migrations --databases 'shop_*'
+              distdb migrate migrations --databases 'shop_*' --status
+            """
+        )
+        {
+            folder,
+            pattern,
+            check,
+            status,
+            keepGoing,
+            parallel,
+        };
+        command.Validators.Add(result =>
+        {
+            if (result.GetValue(check) && result.GetValue(status))
+            {
+                result.AddError("Use either --check or --status.");
+            }
+        });
+        connection.AddTo(command);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                var (settings, console) = (connection.Read(parsed), parsed.InvocationConfiguration);
+                var files = MigrationFolder.Read(parsed.GetValue(folder)!);
+                var mode =
+                    parsed.GetValue(check) ? MigrationMode.Check
+                    : parsed.GetValue(status) ? MigrationMode.Status
+                    : MigrationMode.Apply;
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+                using var databases = new MatchingDatabases(
+                    cluster,
+                    parsed.GetValue(pattern)!,
+                    settings.TimeoutOr(_fileTimeout),
+                    _retryTime
+                );
+                var run = new MigrationRun(databases, files, mode, console.Error)
+                {
+                    Parallelism = parsed.GetValue(parallel),
+                    KeepsGoing = parsed.GetValue(keepGoing),
+                };
+                try
+                {
+                    await run.RunAsync(cancellation);
+                }
+                catch (OperationCanceledException) when (cancellation.IsCancellationRequested && mode == MigrationMode.Apply)
+                {
+                    throw new ToolException(
+                        "Interrupted. Each file was applied completely or not at all. Run the command again to continue.",
+                        ExitCode.Failure
+                    );
+                }
+
+                var report = new MigrationReport(run, files, mode);
+                foreach (var line in settings.Json ? [report.ToJson()] : report.ToLines().Select(ToolConsole.Printable))
+                {
+                    await console.Output.WriteLineAsync(line);
+                }
+
+                return report.HasProblems ? ExitCode.Failure : ExitCode.Success;
+            }
+        );
+        return command;
+    }
+}

@@ -1,0 +1,177 @@
+using System.Collections.Concurrent;
+using DistDb.Data;
+using DistDb.Tools.Backup;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Migrate;
+
+/// <summary>What <c>distdb migrate</c> does.</summary>
+internal enum MigrationMode
+{
+    /// <summary>Applies the pending files.</summary>
+    Apply,
+
+    /// <summary>Rehearses the pending files.</summary>
+    Check,
+
+    /// <summary>Only reads the records and schemas.</summary>
+    Status,
+}
+
+/// <summary>
+/// One run over all matching databases. It has no lock and no state of its own: the records in each database decide what is applied.
+/// </summary>
+/// <param name="databases">The databases.</param>
+/// <param name="folder">The files.</param>
+/// <param name="mode">What to do.</param>
+/// <param name="progress">Where to draw the progress bar.</param>
+internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder folder, MigrationMode mode, TextWriter progress)
+{
+    /// <summary>How often a file is tried if its transaction is lost, as in an election. More losses in a row are reported.</summary>
+    private const int AttemptsMax = 3;
+
+    private readonly List<DatabaseState> _states = [];
+
+    // One instance of each schema, so that thousands of equal ones need little memory.
+    private readonly ConcurrentDictionary<string, DatabaseSchema> _schemas = [];
+    private volatile bool _isStopped;
+
+    /// <summary>The number of databases that are processed at the same time.</summary>
+    public required int Parallelism { get; init; }
+
+    /// <summary>Whether to migrate the other databases after one has failed.</summary>
+    public bool KeepsGoing { get; init; }
+
+    /// <summary>All databases of the run.</summary>
+    public IReadOnlyList<DatabaseState> States => _states;
+
+    /// <summary>Does the work. Failures of databases are in their <see cref="States"/>.</summary>
+    /// <exception cref="ToolException">No database matches.</exception>
+    /// <exception cref="NodeException">The databases cannot be listed.</exception>
+    public async Task RunAsync(CancellationToken cancellation)
+    {
+        await ProcessAsync([.. (await databases.RequireAsync(cancellation)).Select(database => new DatabaseState(database))], cancellation);
+        if (mode == MigrationMode.Apply && !_isStopped)
+        {
+            // A database that was created meanwhile may be a copy of a template that was not migrated yet.
+            var added = (await databases.ListAsync(cancellation)).ExceptBy(_states.Select(state => state.Name), database => database.Name);
+            await ProcessAsync([.. added.Select(database => new DatabaseState(database))], cancellation);
+        }
+    }
+
+    /// <summary>Whether a database was read, has no problem, and lacks a file.</summary>
+    public bool IsPending(DatabaseState state) => state is { Error: null, IsDropped: false } && state.AppliedCount < folder.Files.Count;
+
+    private async Task ProcessAsync(List<DatabaseState> states, CancellationToken cancellation)
+    {
+        // All records are compared before the first write. Otherwise, some databases would get a changed file before another one shows
+        // that it has changed, and then no version of the file would suit all of them.
+        _states.AddRange(states);
+        await ForEachAsync("Reading", states, ReadAsync, cancellation);
+        if (mode != MigrationMode.Status)
+        {
+            var title = mode == MigrationMode.Check ? "Checking" : "Migrating";
+            await ForEachAsync(title, states.FindAll(IsPending), MigrateAsync, cancellation);
+        }
+    }
+
+    /// <summary>Works on databases in the order of their names. After a stop, those that have begun are completed.</summary>
+    private async Task ForEachAsync(
+        string title,
+        List<DatabaseState> states,
+        Func<DatabaseState, CancellationToken, Task> work,
+        CancellationToken cancellation
+    )
+    {
+        var options = new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = cancellation };
+        var doneCount = 0;
+        await TransferProgress.ShowAsync(
+            progress,
+            title,
+            async report =>
+            {
+                await Parallel.ForEachAsync(states.TakeWhile(_ => !_isStopped), options, async (state, token) =>
+                {
+                    await work(state, token);
+                    report(Interlocked.Increment(ref doneCount), states.Count);
+                });
+                return doneCount;
+            },
+            isBytes: false
+        );
+    }
+
+    private async Task ReadAsync(DatabaseState state, CancellationToken cancellation)
+    {
+        try
+        {
+            await using var connection = databases.Open(state.Name, DistDbConsistency.Strong);
+            var (applied, schema) = await MigrationTable.ReadAsync(connection, withSchema: mode == MigrationMode.Status, cancellation);
+            (state.AppliedCount, state.Version) = (applied.Count, applied.LastOrDefault()?.Name);
+            state.Schema = _schemas.GetOrAdd(schema.Digest, schema);
+            if (folder.FindMismatch(applied) is { } mismatch)
+            {
+                state.IsMismatch = true;
+                Fail(state, mismatch);
+            }
+        }
+        catch (InvalidDataException e)
+        {
+            Fail(state, e.Message);
+        }
+        catch (DistDbException e)
+        {
+            state.IsDropped = await databases.IsDroppedAsync(state.Name, e, cancellation);
+            if (!state.IsDropped)
+            {
+                Fail(state, $"Its migrations cannot be read: {e.Message}", e);
+            }
+        }
+    }
+
+    private async Task MigrateAsync(DatabaseState state, CancellationToken cancellation)
+    {
+        for (var failureCount = 0; IsPending(state); )
+        {
+            var position = state.AppliedCount!.Value;
+            try
+            {
+                if (mode == MigrationMode.Check)
+                {
+                    await MigrationTransaction.RehearseAsync(databases, state.Database, folder, position, cancellation);
+                    state.HasSucceeded = true;
+                    return;
+                }
+
+                await MigrationTransaction.ApplyAsync(databases, state.Database, folder, position, cancellation);
+                (state.AppliedCount, state.Version, state.HasSucceeded) = (position + 1, folder.Files[position].Record.Name, true);
+                failureCount = 0;
+            }
+            catch (MigrationException e) when (e.Cause is { } cause && MatchingDatabases.AffectsAll(cause))
+            {
+                Fail(state, e.Message, cause);
+            }
+            catch (MigrationException e)
+            {
+                // Another run may have applied the file, or the database was dropped or restored. Then its new state decides.
+                await ReadAsync(state, cancellation);
+                var mayRepeat = e.Cause?.Code == "transaction_lost" && ++failureCount < AttemptsMax;
+                if (state is { IsDropped: false, IsMismatch: false } && state.AppliedCount == position && !mayRepeat)
+                {
+                    Fail(state, e.Message);
+                }
+            }
+        }
+    }
+
+    private void Fail(DatabaseState state, string error, DistDbException? cause = null)
+    {
+        state.Error = error;
+        if (
+            (mode == MigrationMode.Apply && (!KeepsGoing || state.IsMismatch)) || (cause is not null && MatchingDatabases.AffectsAll(cause))
+        )
+        {
+            _isStopped = true;
+        }
+    }
+}

@@ -1,0 +1,95 @@
+using DistDb.Data;
+using DistDb.Data.Core;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Migrate;
+
+/// <summary>
+/// The table in which a database records its migrations. It is an ordinary table, so that backups, copies and dumps have the records that
+/// belong to their schema.
+/// </summary>
+internal static class MigrationTable
+{
+    private const string Name = "distdb_migrations";
+
+    private const string RecordsSql = $"SELECT number, name, checksum FROM {Name}";
+
+    /// <summary>SQLite's own tables are left out, because <c>ANALYZE</c> creates some of them only in large databases.</summary>
+    private const string SchemaSql = $"""
+        SELECT NULL, type || ' ' || name, sql FROM sqlite_master
+        WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\_%' ESCAPE '\' AND name <> '{Name}'
+        """;
+
+    private static readonly BoundStatement _create = new(
+        $"CREATE TABLE IF NOT EXISTS {Name} (number INTEGER PRIMARY KEY, name TEXT NOT NULL, checksum TEXT NOT NULL, "
+            + "applied_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)",
+        []
+    );
+
+    /// <summary>The checksum is NULL, which fails, unless the table has as many rows as expected, and the previous file's.</summary>
+    private static readonly BoundStatement _insert = new(
+        $"INSERT INTO {Name} (number, name, checksum) SELECT ?1, ?2, CASE WHEN count(*) = ?4 AND (?4 = 0 OR max(checksum = ?5)) "
+            + $"THEN ?3 END FROM {Name}",
+        []
+    );
+
+    /// <summary>
+    /// Returns the statements that record a file, and begin its transaction. They fail unless the file is the database's next one at that
+    /// moment. So a file is not applied twice by two runs, and not too early to a database that was restored or created again meanwhile.
+    /// </summary>
+    /// <param name="folder">All files.</param>
+    /// <param name="position">The file's position among them, from 0.</param>
+    public static IEnumerable<BoundStatement> Add(MigrationFolder folder, int position)
+    {
+        if (position == 0)
+        {
+            yield return _create;
+        }
+
+        var (number, name, checksum) = folder.Files[position].Record;
+        var previous = position == 0 ? SqlValue.Null : SqlValue.From(folder.Files[position - 1].Record.Checksum);
+        yield return _insert with
+        {
+            Values = [SqlValue.From(number), SqlValue.From(name), SqlValue.From(checksum), SqlValue.From(position), previous],
+        };
+    }
+
+    /// <summary>Reads a database's records, by number.</summary>
+    /// <param name="connection">The database.</param>
+    /// <param name="withSchema">Whether to read its schema too, from the same commit. Otherwise the result's schema is empty.</param>
+    /// <exception cref="DistDbException">The query failed.</exception>
+    /// <exception cref="InvalidDataException">The table has other content than records.</exception>
+    public static async Task<(List<MigrationRecord> Applied, DatabaseSchema Schema)> ReadAsync(
+        DistDbConnection connection,
+        bool withSchema,
+        CancellationToken cancellation
+    )
+    {
+        List<SqlValue[]> rows;
+        try
+        {
+            rows = await QueryAsync(connection, withSchema ? $"{RecordsSql} UNION ALL {SchemaSql}" : RecordsSql, cancellation);
+        }
+        catch (DistDbException e) when (e.Code == "sql_error" && e.Message.StartsWith($"no such table: {Name}", StringComparison.Ordinal))
+        {
+            rows = withSchema ? await QueryAsync(connection, SchemaSql, cancellation) : [];
+        }
+
+        if (!rows.TrueForAll(IsValid))
+        {
+            throw new InvalidDataException($"The table {Name} has rows that are not records of migrations. Remove them.");
+        }
+
+        var isRecord = rows.ToLookup(row => row[0].Kind == SqlValueKind.Integer);
+        return (
+            [.. isRecord[true].Select(row => new MigrationRecord(row[0].Integer, row[1].Text, row[2].Text)).OrderBy(r => r.Number)],
+            new(isRecord[false].Select(row => (row[1].Text, row[2].Text)))
+        );
+    }
+
+    private static bool IsValid(SqlValue[] row) =>
+        row is [{ Kind: SqlValueKind.Integer or SqlValueKind.Null }, { Kind: SqlValueKind.Text }, { Kind: SqlValueKind.Text }];
+
+    private static async Task<List<SqlValue[]>> QueryAsync(DistDbConnection connection, string sql, CancellationToken cancellation) =>
+        (await QueryRows.ReadAsync(connection, sql, cancellation)).Rows;
+}
