@@ -136,8 +136,8 @@ run_suite() { # function arguments...
   has micromamba && has_npm || fail "this suite requires micromamba, and npm with Node.js 20.19 or newer."
   need dockerd=docker.io iptables=iptables debootstrap=debootstrap ip=iproute2 conntrack=conntrack curl=curl jq=jq openssl=openssl \
     gcc=build-essential /usr/lib/cni/bridge=containernetworking-plugins
-  [[ -x $cache/tools/bin/kubelet ]] || micromamba create -q -y -p "$cache/tools" -c conda-forge \
-    docker-compose kubernetes-{server,node,client}=1.34 etcd coredns
+  [[ -x $cache/tools/bin/helm ]] || micromamba create -q -y -p "$cache/tools" -c conda-forge \
+    docker-compose kubernetes-{server,node,client}=1.34 kubernetes-helm etcd coredns
   work=$(mktemp -d)
   export work
   if [[ ${2:-} != --no-build ]]; then

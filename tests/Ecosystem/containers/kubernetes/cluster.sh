@@ -56,7 +56,7 @@ start_control_plane() {
   token=$(openssl rand -hex 16)
   echo "$token,admin,admin,system:masters" >"$work/tokens.csv"
   openssl genrsa -out "$work/accounts.key" 2048
-  export KUBECONFIG=$work/kubeconfig KUBECACHEDIR=$work/kubecache
+  export KUBECONFIG=$work/kubeconfig KUBECACHEDIR=$work/kubecache HELM_CACHE_HOME=$work/helm
   cat >"$KUBECONFIG" <<YAML
 apiVersion: v1
 kind: Config
@@ -140,5 +140,5 @@ start_kubernetes() { # image-name
   start_containerd "$1"
   start_control_plane
   start_machine
-  create_volumes 7
+  create_volumes 12
 }

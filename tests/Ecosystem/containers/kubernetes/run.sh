@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the image, and tests packaging/kubernetes.yaml in a real Kubernetes. See ../sandbox.sh for the requirements.
+# Builds the image, and tests the Helm chart in a real Kubernetes. See ../sandbox.sh for the requirements.
 # Usage: tests/run.sh kubernetes [--no-build]
 #   --no-build  test the image of the last run
 set -euo pipefail
@@ -7,10 +7,14 @@ script=$(realpath "$0")
 cd "$(dirname "$script")/../../../.."
 . tests/Ecosystem/containers/sandbox.sh
 . tests/Ecosystem/containers/kubernetes/cluster.sh
+chart=packaging/helm/distdb
 
 request() { curl -sS --max-time 30 -H "Authorization: Bearer $token" "$@"; }
 voters() { request "$service/cluster/members" | jq -r '[.members[] | if .suffrage == "voter" then .id else "(\(.id))" end] | join(" ")'; }
-ready_pods() { kubectl get statefulset distdb -o 'jsonpath={.status.readyReplicas} of {.status.replicas}'; }
+ready_pods() { kubectl get statefulset "${1:-distdb}" -o 'jsonpath={.status.readyReplicas} of {.status.replicas}'; }
+set_nodes() { helm upgrade distdb "$chart" --reuse-values --set "nodes=$1" >/dev/null; }
+token_of() { kubectl get secret "$1" -o 'jsonpath={.data.DISTDB_TOKEN}' | base64 -d; }
+address_of() { kubectl get service "$1" -o 'jsonpath={.spec.clusterIP}'; }
 restarts() { kubectl get pods -o json | jq '[.items[].status.containerStatuses[].restartCount] | add'; }
 in_pod() { kubectl exec "distdb-$1" -- "${@:2}"; }
 quarantines() { in_pod "$1" sh -c "ls node-$1/quarantine/*/databases/main.db 2>/dev/null | wc -l"; }
@@ -60,7 +64,7 @@ wait_for_nodes() { # count
 
 scale() { # count
   step "scaling to $1"
-  kubectl scale statefulset distdb --replicas "$1" >/dev/null
+  set_nodes "$1"
   wait_for_nodes "$1"
   check_responses
 }
@@ -91,20 +95,91 @@ save_state() {
   kubectl get events >"$work/events.log" 2>&1 || true
 }
 
+# Runs the example of docs/containers.md that begins with this line, in a folder for its files.
+run_example() { # pattern
+  mkdir -p "$work/example"
+  ln -sfn "$PWD/packaging" "$work/example/packaging"
+  sed -n "/^$1/,/^\`\`\`/p" docs/containers.md | sed '/^```/,$d' >"$work/example.sh"
+  (cd "$work/example" && IMAGE=distdb bash -e ../example.sh) >>"$work/examples.log" 2>&1 || fail "$(tail "$work/examples.log")"
+}
+
+check_values() {
+  local values
+  helm lint --strict --quiet "$chart"
+  for values in nodes=2 node=3 backup.archive=true backup.s3.url=bucket backup.claimName=a,backup.s3.url=s3://b; do
+    ! helm template distdb "$chart" --set "$values" >/dev/null 2>&1 || fail "the chart accepts $values."
+  done
+
+  # No object store runs here, so Kubernetes only validates these objects.
+  helm template other "$chart" --set readReplicas=1,backup.s3.url=s3://bucket,backup.s3.secretName=s3,backup.s3.region=eu-central-1 \
+    --set 'image.pullSecrets={registry},nodeSelector.disk=ssd,tolerations[0].operator=Exists,podAnnotations.a=b' \
+    --set serviceAccountAnnotations.a=b,storage.className=fast --set-string env.DISTDB_MAX_BODY=1000000 |
+    kubectl apply --dry-run=server --warnings-as-errors -f - >/dev/null
+}
+
+# Sends a request to a service of the release eu, and verifies its certificate.
+request_eu() { # service path options...
+  token=$(token_of eu) request --fail-with-body --cacert "$work/example/ca.crt" --resolve "$1:8080:$(address_of "$1")" \
+    "https://$1:8080$2" "${@:3}"
+}
+
+members_eu() { request_eu eu /cluster/members | jq -r '[.members[] | "\(.id):\(.suffrage)"] | join(" ")'; }
+tables_eu() { request_eu eu-read /query -d '{"command":"query","query":"SELECT name FROM sqlite_master"}' | jq -c .rows; }
+in_eu() { kubectl exec eu-0 -- "$@"; }
+
+wait_for_eu() {
+  wait_until prints "3 of 3" ready_pods eu
+  wait_until prints "1 of 1" ready_pods eu-read
+  wait_until prints "0:voter 1:voter 2:voter 50:read_replica" members_eu
+}
+
+test_second_release() {
+  local backups=/var/backups/distdb/default/eu
+  step "a second release with TLS, a read replica and encrypted backups"
+  kubectl apply -f - >/dev/null <<YAML
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: backups }
+spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }
+YAML
+  run_example "openssl req"
+  wait_for_eu
+  request_eu eu /query -d '{"command":"exec","query":"CREATE TABLE only_eu (a)"}' >/dev/null
+  wait_until prints '[["only_eu"]]' tables_eu
+  prints "0 1 2" voters
+  [[ $(in_eu env) != *"$(token_of eu)"* ]] || fail "the token is in the environment."
+
+  # With the key, a tool restores only encrypted files.
+  wait_until in_eu distdb restore copy --source main --from "$backups/backups" --replace
+  wait_until in_eu sh -c "ls $backups/log/distdb-log-*"
+
+  step "deleting a voter and the read replica of that release"
+  kubectl delete pod eu-1 eu-read-50 >/dev/null
+  wait_until kubectl wait --for condition=Ready pod/eu-1 pod/eu-read-50
+  wait_for_eu
+  in_eu distdb verify >/dev/null
+  prints 0 restarts
+  helm uninstall eu >/dev/null
+  wait_until prints "" kubectl get pods -l app.kubernetes.io/instance=eu -o name
+  check_responses
+}
+
 test_kubernetes() {
   step "starting Kubernetes"
   trap save_state EXIT
-  start_kubernetes "$(sed -n 's/^ *image: //p' packaging/kubernetes.yaml)"
+  start_kubernetes "distdb:$(sed -n 's/^appVersion: //p' "$chart/Chart.yaml")"
 
   step "installing as documented, with the strictest security standard"
   kubectl label namespace default pod-security.kubernetes.io/enforce=restricted >/dev/null
-  eval "$(sed -n '/^kubectl create secret/,/^kubectl apply/p' docs/containers.md)" >/dev/null
-  token=$(kubectl get secret distdb -o 'jsonpath={.data.DISTDB_TOKEN}' | base64 -d)
-  service=http://$(kubectl get service distdb -o 'jsonpath={.spec.clusterIP}'):8080
+  check_values
+  run_example "kubectl create secret generic distdb"
+  token=$(token_of distdb)
+  service=http://$(address_of distdb):8080
   wait_for_nodes 3
   request --fail-with-body "$service/query" -d '{"command":"exec","query":"CREATE TABLE t (a)"}' >/dev/null
   start_clients
 
+  test_second_release
   restart_all 3
   for id in 0 1 2; do delete_pod "$id" 3; done
 
@@ -137,7 +212,7 @@ test_kubernetes() {
   wait_for_nodes 5
 
   step "scaling to 0 only stops the cluster"
-  kubectl scale statefulset distdb --replicas 0 >/dev/null
+  set_nodes 0
   wait_until prints "" kubectl get pods -o name
   scale 5
   prints 2 quarantines 4
