@@ -360,6 +360,7 @@ internal static partial class NodeHost
         DatabasesEndpoint.Map(app);
         SavedQueryEndpoints.Map(app);
         BackupEndpoints.Map(app);
+        MoveEndpoints.Map(app);
         OpenApiEndpoint.Map(app);
         TokenEndpoints.Map(app);
         AccessEndpoint.Map(app);

@@ -102,6 +102,12 @@ internal enum FailureCode : byte
 
     /// <summary>A write from an outbox could mean something else under the current schema; nothing was changed.</summary>
     SchemaChanged = 32,
+
+    /// <summary>The database is being moved between clusters; the request had no effect, and can be repeated.</summary>
+    Moving = 33,
+
+    /// <summary>The database is in another cluster now, at <see cref="Failure.Address"/>; the request had no effect.</summary>
+    Moved = 34,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>
@@ -131,6 +137,9 @@ internal sealed record Failure(FailureCode Code, string Detail, int? SqliteCode 
 
     /// <summary>The counters after the failed statement; null if they are unchanged.</summary>
     public SessionCounters? Counters { get; init; }
+
+    /// <summary>For <see cref="FailureCode.Moved"/>, the <see cref="DatabaseMove.Address"/>; otherwise null.</summary>
+    public string? Address { get; init; }
 
     /// <summary>The reason for a node's log. Errors about a statement can quote its values, which only its client may see.</summary>
     public string ToLogText() =>

@@ -36,6 +36,12 @@ namespace DistDb.Node.Commands;
 ///            10 set which nodes accept schema changes: SchemaPolicy: byte
 ///            11 save query: database: text, name: text, sql: text
 ///            12 delete saved query: database: text, name: text
+///            13 load a database that the master lacks: as 8
+///            14 step of a move: name: text, id: 16 bytes, MoveStep: byte, other cluster: 16 bytes, address: optional text,
+///               count, count x token id: text
+///            15 load a database from another cluster: as 8, arrival
+///            16 drop the file that a move has left: name: text, id: 16 bytes
+/// arrival    id: 16 bytes, source: 16 bytes, count, count x (operation 5, time: signed), count, count x operation 11
 /// optional   has value: bool, [text]
 /// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references, 16 expected keys, 32 changed rows),
 ///            [counters], [expected rows: signed], [keys], [changed rows: signed],
@@ -74,7 +80,10 @@ internal static class LogCommandCodec
     private const byte OperationSaveQuery = 11;
     private const byte OperationDeleteQuery = 12;
     private const byte OperationLoadLostDatabase = 13;
-    private const byte OperationLoadCopy = 14;
+    private const byte OperationMove = 14;
+    private const byte OperationLoadArrival = 15;
+    private const byte OperationDropMoved = 16;
+    private const byte OperationLoadCopy = 17;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte FormPositional = 0;
@@ -343,6 +352,20 @@ internal static class LogCommandCodec
                 writer.WriteBool(create.IfNotExists);
                 writer.WriteBool(create.ForeignKeys);
                 break;
+            case MoveOperation move:
+                writer.WriteByte(OperationMove);
+                writer.WriteText(move.Name);
+                writer.WriteRaw(move.Id.ToByteArray());
+                writer.WriteByte((byte)move.Step);
+                writer.WriteRaw(move.OtherCluster.ToByteArray());
+                writer.WriteOptionalText(move.Address);
+                writer.WriteTexts(move.TokenIds);
+                break;
+            case DropDatabaseOperation { Move: { } id } drop:
+                writer.WriteByte(OperationDropMoved);
+                writer.WriteText(drop.Name);
+                writer.WriteRaw(id.ToByteArray());
+                break;
             case DropDatabaseOperation drop:
                 writer.WriteByte(OperationDropDatabase);
                 writer.WriteText(drop.Name);
@@ -351,6 +374,7 @@ internal static class LogCommandCodec
             case LoadDatabaseOperation load:
                 writer.WriteByte(
                     load.Template is not null ? OperationLoadCopy
+                    : load.Arrival is not null ? OperationLoadArrival
                     : load.IsOfLost ? OperationLoadLostDatabase
                     : OperationLoadDatabase
                 );
@@ -362,6 +386,10 @@ internal static class LogCommandCodec
                 if (load.Template is { } template)
                 {
                     writer.WriteText(template);
+                }
+                else if (load.Arrival is { } arrival)
+                {
+                    WriteArrival(writer, arrival);
                 }
 
                 break;
@@ -405,6 +433,47 @@ internal static class LogCommandCodec
         }
     }
 
+    public static void WriteArrival(WireWriter writer, Arrival arrival)
+    {
+        writer.WriteRaw(arrival.Id.ToByteArray());
+        writer.WriteRaw(arrival.Source.ToByteArray());
+        writer.WriteUnsigned((ulong)arrival.Tokens.Count);
+        foreach (var token in arrival.Tokens)
+        {
+            WriteOperation(writer, token.Creation);
+            writer.WriteSigned(token.TimeMs);
+        }
+
+        writer.WriteUnsigned((ulong)arrival.Queries.Count);
+        foreach (var query in arrival.Queries)
+        {
+            WriteOperation(writer, new SaveQueryOperation(query));
+        }
+    }
+
+    /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
+    public static Arrival ReadArrival(ref WireReader reader)
+    {
+        var (id, source) = (new Guid(reader.ReadRaw(16)), new Guid(reader.ReadRaw(16)));
+        var tokens = new Arrival.Token[reader.ReadCount()];
+        for (var i = 0; i < tokens.Length; i++)
+        {
+            tokens[i] = reader.ReadByte() == OperationCreateToken ? new(ReadToken(ref reader), reader.ReadSigned()) : throw Damaged();
+        }
+
+        var queries = new SavedQuery[reader.ReadCount()];
+        for (var i = 0; i < queries.Length; i++)
+        {
+            queries[i] = reader.ReadByte() == OperationSaveQuery ? ReadQuery(ref reader) : throw Damaged();
+        }
+
+        return new(id, source, tokens, queries);
+
+        static InvalidDataException Damaged() => new("A database from another cluster has something else than tokens and saved queries.");
+    }
+
+    private static SavedQuery ReadQuery(ref WireReader reader) => new(reader.ReadText(), reader.ReadText(), reader.ReadText());
+
     private static Operation ReadOperation(ref WireReader reader) =>
         reader.ReadByte() switch
         {
@@ -413,7 +482,14 @@ internal static class LogCommandCodec
             OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
             OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
             OperationDropDatabase => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool()),
-            (OperationLoadDatabase or OperationLoadLostDatabase or OperationLoadCopy) and var form => new LoadDatabaseOperation(
+            OperationDropMoved => new DropDatabaseOperation(reader.ReadText(), IfExists: false) { Move = new(reader.ReadRaw(16)) },
+            OperationMove => new MoveOperation(reader.ReadText(), new(reader.ReadRaw(16)), (MoveStep)reader.ReadByte())
+            {
+                OtherCluster = new(reader.ReadRaw(16)),
+                Address = reader.ReadOptionalText(),
+                TokenIds = reader.ReadTexts(),
+            },
+            (OperationLoadDatabase or OperationLoadLostDatabase or OperationLoadArrival or OperationLoadCopy) and var form => new LoadDatabaseOperation(
                 reader.ReadText(),
                 reader.ReadText(),
                 reader.ReadSigned(),
@@ -423,12 +499,13 @@ internal static class LogCommandCodec
             {
                 IsOfLost = form == OperationLoadLostDatabase,
                 Template = form == OperationLoadCopy ? reader.ReadText() : null,
+                Arrival = form == OperationLoadArrival ? ReadArrival(ref reader) : null,
             },
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),
             OperationRecordReads => ReadRecordedReads(ref reader),
             OperationUseSqlite => new UseSqliteOperation(reader.ReadText(), reader.ReadText()),
-            OperationSaveQuery => new SaveQueryOperation(new(reader.ReadText(), reader.ReadText(), reader.ReadText())),
+            OperationSaveQuery => new SaveQueryOperation(ReadQuery(ref reader)),
             OperationDeleteQuery => new DeleteQueryOperation(reader.ReadText(), reader.ReadText()),
             var kind => throw new InvalidDataException($"Unknown operation kind {kind}; it may have been written by a newer version."),
         };

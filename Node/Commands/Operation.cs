@@ -13,6 +13,16 @@ internal abstract record Operation
 
     /// <summary>The database whose content or saved queries it changes; null if there is none.</summary>
     public virtual string? Target => null;
+
+    /// <summary>The database whose <see cref="DatabaseMove"/> may forbid it, or is changed by it; null if there is none.</summary>
+    public string? Subject =>
+        this switch
+        {
+            CreateDatabaseOperation create => create.Name,
+            DropDatabaseOperation drop => drop.Name,
+            MoveOperation move => move.Name,
+            _ => Target,
+        };
 }
 
 /// <summary>Transfers the master role.</summary>
@@ -55,7 +65,11 @@ internal sealed record CopyDatabaseOperation(string Name, string Template, bool 
 /// <summary>Deletes a database and its content.</summary>
 /// <param name="Name">A <see cref="DatabaseName.Value"/>.</param>
 /// <param name="IfExists">Whether a missing database is accepted; otherwise it is an error.</param>
-internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Operation;
+internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Operation
+{
+    /// <summary>The id of the move that no longer needs this cluster's file; null for a client's drop, which a move forbids.</summary>
+    public Guid? Move { get; init; }
+}
 
 /// <summary>
 /// Replaces a database's content by a SQLite file, or creates a database from it. The file was replicated through the log in parts, into a
@@ -73,6 +87,9 @@ internal sealed record LoadDatabaseOperation(string Name, string Staging, long B
 
     /// <summary>The database of which the file is a copy, or null. A copy must be new, so even an empty database is a conflict.</summary>
     public string? Template { get; init; }
+
+    /// <summary>Set if the database moves here from another cluster. It must be new, and the file has its idempotency keys.</summary>
+    public Arrival? Arrival { get; init; }
 
     public override string Target => Name;
 }

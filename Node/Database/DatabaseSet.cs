@@ -375,6 +375,10 @@ internal sealed class DatabaseSet : IDisposable
                 DeleteFile(load.Staging, context);
                 ChangeNotifier.Notify(load.Name);
                 break;
+            case MoveOperation move:
+                CommitFile(entry);
+                ChangeNotifier.Notify(move.Name);
+                break;
             default:
                 CommitFile(entry);
                 break;

@@ -9,6 +9,16 @@ internal static class InternalSchema
     /// <summary>The size of a row in <c>_distdb_requests</c>.</summary>
     public const string RequestBytes = "length(CAST(key AS BLOB)) + length(results)";
 
+    /// <summary>Creates the table of idempotency keys.</summary>
+    public const string CreateRequests = """
+        CREATE TABLE IF NOT EXISTS _distdb_requests(
+            key TEXT PRIMARY KEY,
+            fingerprint BLOB NOT NULL,
+            entry_index INTEGER NOT NULL,
+            time_ms INTEGER NOT NULL,
+            results BLOB NOT NULL) WITHOUT ROWID
+        """;
+
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
@@ -22,14 +32,7 @@ internal static class InternalSchema
             """,
         "INSERT OR IGNORE INTO _distdb_state VALUES (1, 0, 0, 0)",
         // Writes with an idempotency key; see IdempotencyStore.
-        """
-            CREATE TABLE IF NOT EXISTS _distdb_requests(
-                key TEXT PRIMARY KEY,
-                fingerprint BLOB NOT NULL,
-                entry_index INTEGER NOT NULL,
-                time_ms INTEGER NOT NULL,
-                results BLOB NOT NULL) WITHOUT ROWID
-            """,
+        CreateRequests,
         "CREATE INDEX IF NOT EXISTS _distdb_requests_by_time ON _distdb_requests(time_ms)",
         """
             CREATE TABLE IF NOT EXISTS _distdb_request_totals(

@@ -171,6 +171,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             Runtime,
             logger
         );
+        Moves = new(RequestTimeout, databases, writes.Applied, replica.Pinner, barrier, Writes, _transactions, Transfers, Runtime);
     }
 
     public NodeId Id => _replica.Id;
@@ -344,6 +345,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     /// <summary>Backups of this node's databases, and restores.</summary>
     internal DatabaseTransfers Transfers { get; }
+
+    /// <inheritdoc cref="DatabaseMoves"/>
+    internal DatabaseMoves Moves { get; }
 
     /// <inheritdoc cref="NodeReadiness.ProblemWith"/>
     public string? ProblemWith(ReadinessAspect aspect) => _readiness.ProblemWith(aspect);

@@ -84,6 +84,11 @@ internal sealed partial class DatabaseTransfers(
             return ([], behind with { Detail = $"No backup was made, because it could lack acknowledged writes. {behind.Detail}" });
         }
 
+        if (writes.Authority.CheckMove(name) is { } moved)
+        {
+            return ([], moved);
+        }
+
         return await runtime.Run(
             async () =>
             {
@@ -171,6 +176,19 @@ internal sealed partial class DatabaseTransfers(
         Task<Failure?> CatchUpAsync() => barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken);
     }
 
+    /// <summary>Like a restore, but for a new database that moves here from another cluster.</summary>
+    public async Task<WriteResult> LoadArrivalAsync(
+        string path,
+        string name,
+        bool foreignKeys,
+        Arrival arrival,
+        Caller caller,
+        CancellationToken cancellationToken
+    ) =>
+        availability.Refusal(DatabaseName.Cluster) is { } refusal
+            ? new WriteResult.NotDone(refusal)
+            : await LoadAsync(path, LoadOf(name, replaces: false, foreignKeys) with { Arrival = arrival }, new() { Caller = caller }, cancellationToken, cancellationToken);
+
     /// <summary>
     /// Makes files the only databases of a cluster that starts from a backup, and opens the cluster to clients. The files are consumed;
     /// after a failure, repeat it with new ones. The leader rejects every step once the cluster is open. Only the master can do this.
@@ -242,7 +260,14 @@ internal sealed partial class DatabaseTransfers(
         {
             Directory.CreateDirectory(own);
             var (made, failure) = await BackUpAsync(template, isStrong: true, own, inTime.Token);
-            if (made is not [{ ForeignKeys: var foreignKeys }])
+            if (writes.Applied.Rules.Moves.GetValueOrDefault(template) is { State: MoveState.Moved or MoveState.Arriving })
+            {
+                // Its file here may be outdated. Not FailureCode.Moved: a client would take that for the database of its connection.
+                const string Advice = "Nothing was done; copy it in the cluster that serves it.";
+                failure = new(FailureCode.Conflict, $"The template \"{template}\" has moved away, or has not arrived yet. {Advice}");
+            }
+
+            if (failure is not null || made is not [{ ForeignKeys: var foreignKeys }])
             {
                 return new WriteResult.NotDone(
                     failure ?? new(FailureCode.NoSuchDatabase, $"The template \"{template}\" does not exist. Nothing was done.")

@@ -152,6 +152,9 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
         var isGone = databases.CreationOf(database) switch
         {
             _ when creation == 0 || cluster == Guid.Empty => false,
+
+            // Its writes become conflicts that name the address, and that their own tokens can still see.
+            _ when _replica.Writes.Authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
             { } current when ownCluster != cluster.ToString("N") => current != creation,
             { } current => current > creation,
             null => databases.PositionOf(DatabaseName.Cluster) > creation && databases.IsOpen && !databases.Names.Contains(database),

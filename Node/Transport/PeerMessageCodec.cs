@@ -51,7 +51,7 @@ namespace DistDb.Node.Transport;
 /// 37 VerificationNotice     result:bytes
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address] caller
 /// 41 MembershipRefused      number failure
-///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters)
+///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address)
 ///                           [SQLite code] [statement] [result bytes] [counters]
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
@@ -785,6 +785,7 @@ internal static class PeerMessageCodec
                 | (failure.StatementIndex is null ? 0 : 2)
                 | (failure.ResultBytes is null ? 0 : 4)
                 | (failure.Counters is null ? 0 : 8)
+                | (failure.Address is null ? 0 : 16)
             )
         );
         if (failure.SqliteCode is { } code)
@@ -806,6 +807,11 @@ internal static class PeerMessageCodec
         {
             writer.WriteCounters(counters);
         }
+
+        if (failure.Address is { } address)
+        {
+            writer.WriteText(address);
+        }
     }
 
     private static Failure ReadFailure(ref WireReader reader)
@@ -817,6 +823,7 @@ internal static class PeerMessageCodec
         {
             ResultBytes = (has & 4) != 0 ? reader.ReadSigned() : null,
             Counters = (has & 8) != 0 ? reader.ReadCounters() : null,
+            Address = (has & 16) != 0 ? reader.ReadText() : null,
         };
     }
 

@@ -51,7 +51,7 @@ internal sealed class RandomCommands(int seed)
     public TokenRole Role() => (TokenRole)(1 + Next(4));
 
     public Operation Operation() =>
-        Next(9) switch
+        Next(12) switch
         {
             0 => new PromoteOperation(Next(100)),
             1 => new CompareOperation([Text(), Text()], Next(2) == 0),
@@ -68,6 +68,22 @@ internal sealed class RandomCommands(int seed)
             5 => new UseSqliteOperation(Text(), Text()),
             6 => new SaveQueryOperation(new(Text(), Text(), Text())),
             7 => new DeleteQueryOperation(Text(), Text()),
+            8 => new MoveOperation(Text(), new(Bytes(16)), (MoveStep)(1 + Next(5)))
+            {
+                OtherCluster = new(Bytes(16)),
+                Address = Next(2) == 0 ? null : Text(),
+                TokenIds = [.. Many(3, Text)],
+            },
+            9 => new DropDatabaseOperation(Text(), IfExists: false) { Move = new(Bytes(16)) },
+            10 => new LoadDatabaseOperation(Text(), Text(), Long(), Replaces: false, Next(2) == 0)
+            {
+                Arrival = new(
+                    new(Bytes(16)),
+                    new(Bytes(16)),
+                    [new(new(Text(), Role(), [Text()], 1 + Next(1000), Bytes(CreateTokenOperation.HashBytes), false), Long())],
+                    [.. Many(3, () => new SavedQuery(Text(), Text(), Text()))]
+                ),
+            },
             _ => new RevokeTokenOperation(Text()),
         };
 

@@ -148,6 +148,7 @@ internal static class CallCodec
         writer.WriteOptionalText(error.Master);
         writer.WriteOptionalText(error.TransactionState);
         writer.WriteOptionalText(error.Transaction);
+        writer.WriteOptionalText(error.Address);
     }
 
     /// <summary>Reads an error.</summary>
@@ -162,6 +163,7 @@ internal static class CallCodec
             Master = reader.ReadOptionalText(),
             TransactionState = reader.ReadOptionalText(),
             Transaction = reader.ReadOptionalText(),
+            Address = reader.ReadOptionalText(),
         };
         RequireEnd(ref reader);
         return error;

@@ -20,6 +20,9 @@ internal sealed record CallError(string Code, int Status, string Detail)
     /// <summary>The master's address if the call must go to the master; otherwise null.</summary>
     public string? Master { get; init; }
 
+    /// <summary>The nodes of the cluster that the database has moved to, separated by commas; otherwise null.</summary>
+    public string? Address { get; init; }
+
     /// <summary>
     /// The state of the transaction: <c>open</c>, <c>rolled_back</c>, <c>committed</c>, <c>unknown</c>; null if the call did not reach one.
     /// </summary>

@@ -24,7 +24,7 @@ namespace DistDb.Node.Api.Admin;
 /// </summary>
 internal static class BackupEndpoints
 {
-    private const string SqliteType = "application/vnd.sqlite3";
+    internal const string SqliteType = "application/vnd.sqlite3";
     private const string TarType = "application/x-tar";
 
     private const string WalWarning =
@@ -59,12 +59,7 @@ internal static class BackupEndpoints
 
             var path = DatabaseFile.PathIn(folder, name.Value);
             Describe(context.Response, node, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
-            context.Response.ContentLength = new FileInfo(path).Length;
-
-            // RFC 9530. The client can check that the file is complete.
-            context.Response.Headers[AnswerHeaders.Digest] =
-                $"sha-256=:{Convert.ToBase64String(await BackupWriter.HashAsync(path, context.RequestAborted).ConfigureAwait(false))}:";
-            await context.Response.SendFileAsync(path, context.RequestAborted).ConfigureAwait(false);
+            await SendAsync(context, path).ConfigureAwait(false);
             return Results.Empty;
         });
 
@@ -151,7 +146,7 @@ internal static class BackupEndpoints
         });
 
     /// <summary>Why this node cannot restore a database now, or null.</summary>
-    private static IResult? RefusalToRestore(DatabaseName name, ClusterNode node, SchemaGate schema) =>
+    internal static IResult? RefusalToRestore(DatabaseName name, ClusterNode node, SchemaGate schema) =>
         name.RefusalToReplace() is { } reserved ? Problem.ToResult(reserved)
         : !schema.IsMaster ? Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)])
         : node.Transfers.RefusalToRestore() is { } notYet ? Problem.ToResult(notYet)
@@ -256,7 +251,12 @@ internal static class BackupEndpoints
     }
 
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
-    private static async Task<IResult> TransferAsync(HttpContext context, ClusterNode node, Gates gates, Func<string, Task<IResult>> handle)
+    internal static async Task<IResult> TransferAsync(
+        HttpContext context,
+        ClusterNode node,
+        Gates gates,
+        Func<string, Task<IResult>> handle
+    )
     {
         using var slot = gates.Transfers.Enter(context);
         var folder = Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n"));
@@ -283,9 +283,20 @@ internal static class BackupEndpoints
         }
     }
 
+    /// <summary>Sends a file as the body of a response.</summary>
+    internal static async Task SendAsync(HttpContext context, string path)
+    {
+        context.Response.ContentLength = new FileInfo(path).Length;
+
+        // RFC 9530. The client can check that the file is complete.
+        context.Response.Headers[AnswerHeaders.Digest] =
+            $"sha-256=:{Convert.ToBase64String(await BackupWriter.HashAsync(path, context.RequestAborted).ConfigureAwait(false))}:";
+        await context.Response.SendFileAsync(path, context.RequestAborted).ConfigureAwait(false);
+    }
+
     /// <summary>Writes a request's body to a file.</summary>
     /// <exception cref="DiskFullException">The disk has no room to import it.</exception>
-    private static async Task ReceiveAsync(HttpContext context, string path)
+    internal static async Task ReceiveAsync(HttpContext context, string path)
     {
         // The general limit is for requests that are held in memory.
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
@@ -311,7 +322,7 @@ internal static class BackupEndpoints
         } while (count == piece.Length);
     }
 
-    private static DatabaseName ReadName(string? text) =>
+    internal static DatabaseName ReadName(string? text) =>
         DatabaseName.TryParse(text ?? "", out var name) && !name.IsInternal
             ? name
             : throw new RequestRejectedException(

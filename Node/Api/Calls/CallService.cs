@@ -86,7 +86,12 @@ internal sealed partial class CallService(
     private static CallError ErrorOf(Failure failure)
     {
         var (code, status, _) = Problem.Of(failure.Code);
-        return new(code, status, failure.Detail) { SqliteCode = failure.SqliteCode ?? 0, Statement = failure.StatementIndex };
+        return new(code, status, failure.Detail)
+        {
+            SqliteCode = failure.SqliteCode ?? 0,
+            Statement = failure.StatementIndex,
+            Address = failure.Address,
+        };
     }
 
     private static ClientResult ResultOf(long? rowsAffected, RowSet? rows)

@@ -86,7 +86,12 @@ internal static class ChangesEndpoint
         {
             var isFromNow = request.From is null;
             if (
-                await node.Barrier.WaitAsync(_database, default, node.Time.DeadlineAfter(node.RequestTimeout), end).ConfigureAwait(false) is
+                (
+                    await node
+                        .Barrier.WaitAsync(_database, default, node.Time.DeadlineAfter(node.RequestTimeout), end)
+                        .ConfigureAwait(false)
+                    ?? node.Authority.CheckMove(_database)
+                ) is
                 { } refusal
             )
             {
@@ -168,6 +173,9 @@ internal static class ChangesEndpoint
                             json.WriteNumber("oldest"u8, oldest);
                         })
                         .ConfigureAwait(false);
+                    return false;
+                case ChangesResult.NotDone { Failure: { Code: FailureCode.Moved } moved }:
+                    await SendEventAsync("moved", json => json.WriteString("address"u8, moved.Address)).ConfigureAwait(false);
                     return false;
                 case ChangesResult.NoDatabase:
                     await SendEventAsync("dropped", _ => { }).ConfigureAwait(false);

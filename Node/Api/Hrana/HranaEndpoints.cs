@@ -410,6 +410,11 @@ internal static class HranaEndpoints
             json.WriteString("message"u8, failure.Message);
             json.WriteString("code"u8, failure.Code);
             json.WriteString("error"u8, failure.Message);
+            if (failure.Address is { } address)
+            {
+                json.WriteString("address"u8, address);
+            }
+
             json.WriteEndObject();
             return default;
         });

@@ -59,6 +59,9 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
     /// <summary>The HTTP status if this is the error of a whole request.</summary>
     public int Status { get; init; } = StatusCodes.Status400BadRequest;
 
+    /// <inheritdoc cref="Failure.Address"/>
+    public string? Address { get; init; }
+
     /// <summary>Converts a statement's error.</summary>
     public static HranaFailure Of(Failure failure, string sql)
     {
@@ -99,7 +102,7 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
             FailureCode.Busy => new("SQLITE_BUSY", failure.Detail, "SQLITE_BUSY_SNAPSHOT"),
             _ => new(name, failure.Detail),
         };
-        return converted with { Status = status };
+        return converted with { Status = status, Address = failure.Address };
     }
 
     public void Write(Utf8JsonWriter json)
@@ -110,6 +113,11 @@ internal sealed record HranaFailure(string Code, string Message, string? Extende
         if (ExtendedCode is not null)
         {
             json.WriteString("extended_code"u8, ExtendedCode);
+        }
+
+        if (Address is not null)
+        {
+            json.WriteString("address"u8, Address);
         }
 
         json.WriteEndObject();

@@ -354,6 +354,8 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
                         or FailureCode.Overloaded
                         or FailureCode.Timeout
                         or FailureCode.IdReused
+                        or FailureCode.Moving
+                        or FailureCode.Moved
                 } failure
             }:
                 _session.Ended(isFailedCommit: true);

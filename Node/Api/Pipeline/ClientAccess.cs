@@ -87,7 +87,7 @@ internal sealed record ClientAccess(StoredToken? Token)
 
     private Failure? RefusalOf(string database) =>
         Token is not { Databases.Count: > 0 } ? null
-        : Watch is not null ? Watch.Authority.Check(Caller, database)
+        : Watch is not null ? Watch.Authority.CheckToken(Caller, database)
         : Token.MayUse(database) ? null
         : Token.RefusalOf(database);
 }

@@ -47,6 +47,8 @@ internal static class Problem
             FailureCode.Cancelled => ("cancelled", StatusCodes.Status409Conflict, "Cancelled"),
             FailureCode.NoSuchActivity => ("no_such_activity", StatusCodes.Status404NotFound, "Activity not found"),
             FailureCode.NoSuchWrite => ("no_such_write", StatusCodes.Status404NotFound, "Write not found"),
+            FailureCode.Moving => ("moving", StatusCodes.Status503ServiceUnavailable, "The database is being moved"),
+            FailureCode.Moved => ("moved", StatusCodes.Status421MisdirectedRequest, "The database has moved to another cluster"),
             _ => throw new UnreachableException(code.ToString()),
         };
 
@@ -66,6 +68,11 @@ internal static class Problem
         if (failure.StatementIndex is { } index)
         {
             members["statement"] = index;
+        }
+
+        if (failure.Address is { } address)
+        {
+            members["address"] = address;
         }
 
         var problem = Results.Problem(failure.Detail, statusCode: status, title: title, type: TypeOf(code), extensions: members);

@@ -92,7 +92,7 @@ internal static class OutboxEndpoints
                 throw new RequestRejectedException(Outbox.Dropped);
             }
 
-            var (ended, isMoved) = (node.Authority.Check(write.Command.Caller, database), write.DatabaseId != databaseId);
+            var (ended, isMoved) = (node.Authority.CheckToken(write.Command.Caller, database), write.DatabaseId != databaseId);
 
             // A client that names a conflict has seen its reason. Otherwise, it may not know whose writes it would commit.
             var isKnown = id is not null && write.Conflict?.Failure.Code is FailureCode.Unauthorized or FailureCode.NoSuchDatabase;

@@ -136,6 +136,19 @@ internal sealed class DatabaseSnapshot : IDisposable
             cancellationToken
         );
 
+    /// <summary>The digests that two clusters compare in a move: for each table its hash, a space and its name.</summary>
+    /// <inheritdoc cref="Digest" path="/exception"/>
+    public IReadOnlyList<string> DigestForMove(CancellationToken cancellationToken) =>
+        Run(
+            () =>
+                TableScan
+                    .Moving(_connection)
+                    .Select(DigestOf)
+                    .Select(t => $"{(t.IsDamaged ? "damaged" : $"{t.Hash:x}")} {t.Name}")
+                    .ToList(),
+            cancellationToken
+        );
+
     /// <summary>Lists the rows of some buckets of a table, sorted by key; empty if the table does not exist.</summary>
     /// <param name="table">A <see cref="TableDigest.Name"/>.</param>
     /// <param name="buckets">The numbers of the buckets.</param>

@@ -51,6 +51,22 @@ internal sealed record TableScan(
         return scans;
     }
 
+    /// <summary>The scans of what is the same after a move to another cluster: no positions in the log, changes or receipts.</summary>
+    public static IEnumerable<TableScan> Moving(Connection connection) =>
+        All(connection)
+            .Where(scan => !scan.Name.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))
+            // A restore changes the quotes in the definitions of renamed shadow tables.
+            .Select(scan =>
+                scan.Name == DatabaseSnapshot.SchemaName
+                    ? scan with
+                    {
+                        Columns = ["type", "name", "tbl_name", "replace(sql, char(39), char(34))"],
+                    }
+                    : scan
+            )
+            .Append(State() with { Columns = ["id", "user_version", "application_id"] })
+            .Append(new("_distdb_requests", ["key", "fingerprint", "time_ms", "results"], "FROM _distdb_requests", 1, [("key", 0)]));
+
     /// <summary>Starts reading the rows.</summary>
     public WideQuery Open(Connection connection) => new(connection, Columns, Source);
 

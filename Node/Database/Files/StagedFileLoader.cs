@@ -64,6 +64,11 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
     {
         var draft = drafts.Take(load.Staging);
         DatabaseFile.CopyInternals(load.IsOfLost ? null : databases.PathOf(load.Name), draft);
+        if (load.Arrival is not null)
+        {
+            MoveFile.RenumberKeys(draft, entry.Index);
+        }
+
         CompleteDraft(draft, load.Name, entry);
         databases.ReplaceAndLease(load.Name, draft).Dispose();
     }

@@ -41,6 +41,9 @@ internal sealed class ClusterState(Connection connection) : IDisposable
                 sql TEXT NOT NULL,
                 PRIMARY KEY (database, name)) WITHOUT ROWID
             """,
+        // See MoveTable.
+        "CREATE TABLE IF NOT EXISTS _distdb_moves(name TEXT PRIMARY KEY, id BLOB NOT NULL, state INTEGER NOT NULL, "
+            + "other_cluster BLOB NOT NULL, address TEXT) WITHOUT ROWID",
         // Entries whose effect differs from the leader's record, because a majority saw another one (an EffectDigest).
         "CREATE TABLE IF NOT EXISTS _distdb_overruled(entry INTEGER PRIMARY KEY, observation INTEGER NOT NULL)",
     ];
@@ -65,12 +68,16 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>The saved queries of all databases.</summary>
     public SavedQueryTable Queries { get; } = new(connection);
 
+    /// <summary>The moves of databases to and from other clusters.</summary>
+    public MoveTable Moves { get; } = new(connection);
+
     /// <summary>Reads the properties when the file was opened.</summary>
     public void Read()
     {
         ReadSettings();
         Tokens.Read();
         Queries.Read();
+        Moves.Read();
     }
 
     /// <summary>Ends an entry. If it was committed, reads again what it may have changed.</summary>
@@ -83,6 +90,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
 
         Tokens.EndEntry(isCommitted);
         Queries.EndEntry(isCommitted);
+        Moves.EndEntry(isCommitted);
     }
 
     public void SetId(Guid id) => Set("id", value => value.Bind(2, id.ToByteArray()));

@@ -22,8 +22,18 @@ internal sealed class OperationExecutor(ClusterState state)
             return TokenRoles.Refusal("This", operation.NeededRole, rights.Role);
         }
 
+        if (
+            operation.Subject is { } subject
+            && state.Moves.FindRefusal(subject, operation, state.Registry.Contains(subject)) is { } refusal
+        )
+        {
+            return refusal;
+        }
+
         switch (operation)
         {
+            case MoveOperation move:
+                return Execute(move);
             case PromoteOperation { Node: var node }:
                 state.SetMaster(node);
                 return null;
@@ -35,18 +45,18 @@ internal sealed class OperationExecutor(ClusterState state)
             case UseSqliteOperation { Fingerprint: var fingerprint }:
                 state.SetSqlite(fingerprint, entry.Index);
                 return null;
-            case CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation when !rights.MayChangeSchema:
+            case CreateDatabaseOperation or DropDatabaseOperation { Move: null } or LoadDatabaseOperation when !rights.MayChangeSchema:
                 return new(FailureCode.NotMaster, "Only the master may create, replace and drop databases; send this to it.");
             case LoadDatabaseOperation { Name: var name, Template: not null } when state.Registry.Contains(name):
                 return Exists(name);
-            case LoadDatabaseOperation { Name: var name, Staging: var staging, ForeignKeys: var foreignKeys }:
+            case LoadDatabaseOperation { Name: var name, Staging: var staging, ForeignKeys: var foreignKeys } load:
                 if (!state.Registry.Contains(name))
                 {
                     state.Registry.Add(name, foreignKeys, entry.Index);
                 }
 
                 state.Registry.Drop(staging, entry.Index);
-                return null;
+                return load.Arrival is null ? null : Receive(load);
             case CreateDatabaseOperation { Name: var name, IfNotExists: var isOptional, ForeignKeys: var foreignKeys }:
                 if (!state.Registry.Contains(name))
                 {
@@ -60,7 +70,13 @@ internal sealed class OperationExecutor(ClusterState state)
                 {
                     state.Registry.Drop(name, entry.Index);
                     state.Queries.DeleteAll(name);
-                    state.Tokens.RemoveDatabase(name);
+
+                    // Clients need their tokens to learn the address of a database that has moved.
+                    if (state.Moves.Apply(name, operation) is null)
+                    {
+                        state.Tokens.RemoveDatabase(name);
+                    }
+
                     return null;
                 }
 
@@ -86,4 +102,45 @@ internal sealed class OperationExecutor(ClusterState state)
 
     private static Failure Exists(string name) =>
         new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was changed.");
+
+    private Failure? Execute(MoveOperation move)
+    {
+        switch (move.Step)
+        {
+            case MoveStep.Fence when !state.Registry.Contains(move.Name):
+                return new(FailureCode.NoSuchDatabase, $"The database \"{move.Name}\" does not exist.");
+            case MoveStep.Commit when !state.Tokens.Committed.OnlyFor(move.Name).Select(t => t.Id).ToHashSet().SetEquals(move.TokenIds):
+                return new(
+                    FailureCode.Conflict,
+                    $"A token for the database \"{move.Name}\" was created or revoked during the copy, so the copy is outdated."
+                );
+            case MoveStep.Forget:
+                state.Tokens.RemoveDatabase(move.Name);
+                break;
+        }
+
+        _ = state.Moves.Apply(move.Name, move);
+        return null;
+    }
+
+    /// <summary>Adds what comes with a database from another cluster. It inherits no token from an earlier one with its name.</summary>
+    private Failure? Receive(LoadDatabaseOperation load)
+    {
+        state.Tokens.RemoveDatabase(load.Name);
+        foreach (var (creation, timeMs) in load.Arrival!.Tokens)
+        {
+            if (state.Tokens.Add(creation, timeMs) is { } refusal)
+            {
+                return refusal with { Detail = $"The target does not accept the token \"{creation.Name}\". {refusal.Detail}" };
+            }
+        }
+
+        foreach (var query in load.Arrival.Queries)
+        {
+            state.Queries.Save(query);
+        }
+
+        _ = state.Moves.Apply(load.Name, load);
+        return null;
+    }
 }

@@ -26,6 +26,12 @@ internal sealed class TokenSet
     /// <summary>Finds a token by its <see cref="StoredToken.Id"/>, even if it has expired; null if it was revoked.</summary>
     public StoredToken? FindById(string id) => _byId.GetValueOrDefault(id);
 
+    /// <summary>The tokens that give access to one database and no other.</summary>
+    public IEnumerable<StoredToken> OnlyFor(string database) => All.Where(t => t.Databases is [var only] && only == database);
+
+    /// <summary>These tokens and further ones.</summary>
+    public TokenSet With(params IEnumerable<StoredToken> added) => new([.. All.Concat(added).OrderBy(t => t.Name, StringComparer.Ordinal)]);
+
     /// <summary>The tokens after a database was dropped, as <see cref="TokenTable.RemoveDatabase"/> leaves them.</summary>
     public TokenSet Without(string database) =>
         new([

@@ -69,6 +69,7 @@ internal sealed partial class OutboxSubmitter(
                 or FailureCode.NotReady
                 or FailureCode.Repairing
                 or FailureCode.Conflict
+                or FailureCode.Moving
         || (failure.Code == FailureCode.Timeout && !(isFirst && failure.SqliteCode == SqliteErrors.Interrupt));
 
     private async Task RunRoundAsync(string database)
@@ -89,6 +90,15 @@ internal sealed partial class OutboxSubmitter(
         if (failed is null && failure?.Code == FailureCode.NoSuchDatabase && databaseId == host.IdOf(database))
         {
             (failed, failure) = (outbox.FindNext(database), Outbox.Dropped);
+        }
+
+        if (failure is { Code: FailureCode.Moved, Address: var address })
+        {
+            // The receipts have not moved, so an attempt whose answer was lost can no longer be found.
+            var detail =
+                $"The database \"{database}\" has moved to {address}. Check whether it has the write there, send the write there if "
+                + "not, and discard it here.";
+            (failed, failure) = (failed ?? outbox.FindNext(database), failure with { Detail = detail });
         }
 
         if (failed is not null && !IsTemporary(failure!, isFirst: committed.Count == 0))

@@ -143,6 +143,11 @@ internal sealed class Transaction : IDisposable
             }
         }
 
+        if (_owner.Authority.CheckMove(_options.Database) is { } moved)
+        {
+            return Lose(moved);
+        }
+
         // Only after the wait, because the database may have been created a moment ago.
         if (!_owner.Has(_options.Database))
         {

@@ -130,7 +130,9 @@ internal sealed class TransactionManager(
         {
             foreach (var transaction in mayAuthorize ? _all.Values.Where(t => !t.IsCommitting).ToList() : [])
             {
-                if (authority.Check(transaction.Start.Caller) is { } refusal)
+                // A transaction with the write lock would delay the copy of a database that is being moved, and could never commit.
+                var (caller, database) = (transaction.Start.Caller, transaction.Start.Database);
+                if ((authority.Check(caller) ?? authority.CheckMove(database, passesFence: caller.Client is null)) is { } refusal)
                 {
                     Abort(transaction, refusal);
                 }
@@ -549,7 +551,7 @@ internal sealed class TransactionManager(
     private StepOutcome Execute(LeaderTransaction transaction, TransactionRequest request, bool hasTurn, CancellationToken interruption)
     {
         var start = transaction.Start;
-        if (authority.Check(start.Caller, start.Database, start.AsOf) is { } refusal)
+        if (authority.CheckWriter(start.Caller, start.Database, start.AsOf) is { } refusal)
         {
             return new(null, refusal, IsOver: true);
         }

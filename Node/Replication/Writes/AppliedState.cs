@@ -16,6 +16,9 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// <summary>The databases whose drop is committed, but which this node may still have. Later tokens are not meant for them.</summary>
     public ImmutableHashSet<string> Dropping { get; init; } = [];
 
+    /// <summary>The moves to and from other clusters, by the names of their databases.</summary>
+    public ImmutableDictionary<string, DatabaseMove> Moves { get; init; } = [];
+
     /// <summary>Whether a client may change the schema.</summary>
     /// <param name="node">The node that it uses.</param>
     /// <param name="client">Its address, or <see cref="ClientAddress.Application"/>.</param>
@@ -23,23 +26,37 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
 
     /// <summary>The rules after a committed batch of the cluster's lane.</summary>
     public WriteRules After(WriteBatch batch) =>
-        batch.Writes.Aggregate(this, (rules, write) => (write.Command.Operation, rules.Tokens?.All) switch
-            {
-                (PromoteOperation promote, _) => rules with { Master = new(promote.Node) },
-                (SetSchemaPolicyOperation set, _) => rules with { SchemaPolicy = set.Policy },
-                (RevokeTokenOperation revoke, { } all) => rules with { Tokens = new([.. all.Where(t => t.Name != revoke.Name)]) },
+        batch.Writes.Aggregate(this, (rules, write) => rules.AfterMove(write.Command.Operation).After(write.Command.Operation, batch));
 
-                (DropDatabaseOperation drop, not null) when batch.Scope.Others.Contains(drop.Name) => rules with
-                {
-                    Tokens = rules.Tokens!.Without(drop.Name),
-                    Dropping = rules.Dropping.Add(drop.Name),
-                },
-                (CreateTokenOperation create, { } all) => rules with
-                {
-                    Tokens = new([.. all.Append(StoredToken.Of(create, batch.TimeMs)).OrderBy(t => t.Name, StringComparer.Ordinal)]),
-                },
-                _ => rules,
-            });
+    private WriteRules AfterMove(Operation? operation) =>
+        operation?.Subject is not { } name
+            ? this
+            : this with
+            {
+                Moves = DatabaseMove.After(Moves.GetValueOrDefault(name), operation) is { } move
+                    ? Moves.SetItem(name, move)
+                    : Moves.Remove(name),
+            };
+
+    private WriteRules After(Operation? operation, WriteBatch batch) =>
+        (operation, Tokens) switch
+        {
+            (PromoteOperation promote, _) => this with { Master = new(promote.Node) },
+            (SetSchemaPolicyOperation set, _) => this with { SchemaPolicy = set.Policy },
+            (RevokeTokenOperation revoke, { } tokens) => this with { Tokens = new([.. tokens.All.Where(t => t.Name != revoke.Name)]) },
+            (DropDatabaseOperation drop, { } tokens) when batch.Scope.Others.Contains(drop.Name) => this with
+            {
+                Tokens = Moves.ContainsKey(drop.Name) ? tokens : tokens.Without(drop.Name),
+                Dropping = Dropping.Add(drop.Name),
+            },
+            (CreateTokenOperation create, { } tokens) => this with { Tokens = tokens.With(StoredToken.Of(create, batch.TimeMs)) },
+            (MoveOperation { Step: MoveStep.Forget } move, { } tokens) => this with { Tokens = tokens.Without(move.Name) },
+            (LoadDatabaseOperation { Arrival: { } arrival } load, { } tokens) => this with
+            {
+                Tokens = tokens.Without(load.Name).With(arrival.Tokens.Select(token => StoredToken.Of(token.Creation, token.TimeMs))),
+            },
+            _ => this,
+        };
 }
 
 /// <summary>The cluster's state as of its last applied entry. The cluster's lane changes it; any thread may read it.</summary>
@@ -116,7 +133,10 @@ internal sealed class AppliedState(DatabaseSet databases)
             databases.Names.Contains(DatabaseName.RestoreMarker) ? ClusterPhase.Restoring
             : IsFormed ? ClusterPhase.Running
             : ClusterPhase.Unformed;
-        var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed);
+        var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed)
+        {
+            Moves = cluster.Moves.Committed,
+        };
         lock (_lock)
         {
             while (_ahead.Count > 0 && _ahead.Keys[0] <= databases.PositionOf(DatabaseName.Cluster))

@@ -30,8 +30,23 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     /// <summary>The database that has a name now; null as for <see cref="CreationOf"/>.</summary>
     public DatabaseId? IdOf(string database) => CreationOf(database) is { } creation ? new(database, creation) : null;
 
-    /// <inheritdoc cref="Check(Caller, string?, long?)"/>
-    public Failure? Check(WriteCommand write) => Check(write.Caller, write.Target, write.AsOf);
+    /// <summary>Why a write or an operation is no longer accepted, or null. An operation is compared with moves when it runs.</summary>
+    public Failure? Check(WriteCommand write) =>
+        write.Operation is null
+            ? CheckWriter(write.Caller, write.Database, write.AsOf)
+            : CheckToken(write.Caller, write.Target) ?? CheckCreation(write.Target, write.AsOf);
+
+    /// <summary>Like <see cref="Check(Caller, string?, long?)"/>, for a caller that writes or may write.</summary>
+    public Failure? CheckWriter(Caller caller, string database, long? asOf) =>
+        CheckToken(caller, database) ?? CheckMove(database, passesFence: caller.Client is null) ?? CheckCreation(database, asOf);
+
+    /// <summary>Why the move of a database forbids its use in this cluster, or null.</summary>
+    /// <param name="database">The database; null for none.</param>
+    /// <param name="passesFence">True for reads, and for the node's own writes, which change no rows of clients.</param>
+    public Failure? CheckMove(string? database, bool passesFence = true) =>
+        database is not null && applied.Rules.Moves.TryGetValue(database, out var move) && !(passesFence && move.State == MoveState.Leaving)
+            ? move.RefusalOf(database)
+            : null;
 
     /// <summary>
     /// Why a caller is no longer accepted, or null. A read must pass before and after it takes its snapshot: the first check keeps a new
@@ -40,16 +55,7 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     /// <param name="database">The database that it uses; null for none.</param>
     /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>; null for whichever database has the name.</param>
     public Failure? Check(Caller caller, string? database = null, long? asOf = null) =>
-        CheckToken(caller, database)
-        ?? (
-            asOf is not null && databases.CreationOf(database ?? "") > asOf
-                ? new(
-                    FailureCode.NoSuchDatabase,
-                    $"The database \"{database}\" was dropped, and another one has its name now. Nothing was done; to use that one, "
-                        + "begin again with a new request or connection."
-                )
-                : null
-        );
+        CheckToken(caller, database) ?? (caller.Client is null ? null : CheckMove(database)) ?? CheckCreation(database, asOf);
 
     /// <summary>Ends some work as soon as its caller is no longer accepted, until <see cref="Forget"/>.</summary>
     public void Watch(IWatched work) => _watched.TryAdd(work, 0);
@@ -69,7 +75,8 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
         }
     }
 
-    private Failure? CheckToken(Caller caller, string? database)
+    /// <summary>Why a caller's token gives no access to a database, wherever that is; or null.</summary>
+    public Failure? CheckToken(Caller caller, string? database)
     {
         var rules = applied.Rules;
         if (caller.TokenId is not { } id)
@@ -94,4 +101,13 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
             _ => null,
         };
     }
+
+    private Failure? CheckCreation(string? database, long? asOf) =>
+        asOf is not null && databases.CreationOf(database ?? "") > asOf
+            ? new(
+                FailureCode.NoSuchDatabase,
+                $"The database \"{database}\" was dropped, and another one has its name now. Nothing was done; to use that one, "
+                    + "begin again with a new request or connection."
+            )
+            : null;
 }

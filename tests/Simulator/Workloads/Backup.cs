@@ -72,7 +72,7 @@ internal sealed record Backup(string Database, long Index, string FilePath)
     }
 
     /// <summary>Runs a request with a folder on the node's disk, and answers the errors of that disk as the node's API does.</summary>
-    private static Task<WriteResult?> TransferAsync(
+    public static Task<WriteResult?> TransferAsync(
         RandomCluster cluster,
         SimulatedProcess process,
         Func<ClusterNode, string, Task<WriteResult>> transfer

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
@@ -6,8 +7,8 @@ using DistDb.Tests.Checkers.Linearizability;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Creates a database, backs it up, changes it, copies it, restores the backup, and drops it, again and again. After each acknowledged step,
-/// a strong read on any node must show its effect.
+/// Creates a database, backs it up, changes it, copies it, restores the backup, and drops it or moves it away, again and again. After each
+/// acknowledged step, a strong read on any node must show its effect.
 /// </summary>
 internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster)
 {
@@ -35,10 +36,10 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
             && (Random.Next(2) == 0 || await TryDropAsync())
             && await TryRestoreAsync(backup)
             && await ShowsAsync(first)
-            && await TryDropAsync();
+            && await (Random.Next(2) == 0 ? TryDropAsync() : TryMoveAwayAsync());
         if (!hasSucceeded)
         {
-            await SendAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: true)));
+            await SendAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: true)), FailureCode.Conflict);
             _nameNumber++;
         }
     }
@@ -100,6 +101,68 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
         Require(result is not QueryResult.Done, $"Node {process.Id} has read the dropped database {Name}.");
         Cluster.Judge(process, Read, (result as QueryResult.NotDone)?.Failure, FailureCode.NoSuchDatabase);
         return true;
+    }
+
+    /// <summary>The source's steps of a move, while clients write. No write may be missing from the copy.</summary>
+    private async Task<bool> TryMoveAwayAsync()
+    {
+        var fence = new MoveOperation(Name, new($"{Cluster.NextNumber():x32}"), MoveStep.Fence) { Address = "http://target" };
+        var isCopied = false;
+        var writers = Task.WhenAll(WriteAsync(), WriteAsync(), WriteAsync());
+        var copied = await TryAsync(RandomCluster.Write(fence)) ? await TryCopyAsync(fence.Id) : null;
+        isCopied = true;
+        var areOutcomesKnown = (await writers).All(isKnown => isKnown);
+        if (
+            copied is not { } number
+            || !await ShowsAsync(number)
+            || !await TryAsync(RandomCluster.Write(fence with { Step = MoveStep.Commit }))
+        )
+        {
+            return false;
+        }
+
+        Cluster.Count("move");
+        var process = await Cluster.DrawProcessAsync();
+        var result = await process.RequestAsync(node => Cluster.ReadAsync(node, Name, Read, new(IsStrong: true)));
+        Require(result is not QueryResult.Done, $"Node {process.Id} has read the moved database {Name}.");
+        Cluster.Judge(process, Read, (result as QueryResult.NotDone)?.Failure, FailureCode.Moved, FailureCode.Moving);
+        return await TryAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: false) { Move = fence.Id }))
+            && await TryAsync(RandomCluster.Write(fence with { Step = MoveStep.Forget }))
+            && areOutcomesKnown;
+
+        async Task<bool> WriteAsync()
+        {
+            var isKnown = true;
+            while (!isCopied)
+            {
+                var written = await SendAsync(RandomCluster.Write(Name, "UPDATE content SET number = number + 1"), FailureCode.Moving);
+                isKnown &= written is not null;
+                await Cluster.PauseAsync(0.1);
+            }
+
+            return isKnown;
+        }
+    }
+
+    /// <summary>Returns the number in the copy of a random node; null after a usual error.</summary>
+    private async Task<long?> TryCopyAsync(Guid move)
+    {
+        long? number = null;
+        var process = await Cluster.DrawProcessAsync();
+        var result = await Backup.TransferAsync(Cluster, process, async (node, folder) =>
+        {
+            var path = Path.Combine(folder, "move");
+            if (await node.Moves.ExportAsync(Name, move, path, default) is { } failure)
+            {
+                return new WriteResult.NotDone(failure);
+            }
+
+            using var copy = PlainSqlite.Open(path);
+            number = PlainSqlite.Read(copy, Read, row => row.GetInt64(0)).Single();
+            return new WriteResult.Done(default, []);
+        });
+        Cluster.Judge(process, $"copy {Name}", (result as WriteResult.NotDone)?.Failure);
+        return result is WriteResult.Done ? number : null;
     }
 
     private async Task<bool> TryRestoreAsync(Backup backup)

@@ -69,6 +69,7 @@ public sealed class CallCodecTests
         Statement = 0,
         Counters = SessionCounters.Initial,
         Master = "http://localhost:8080",
+        Address = "http://localhost:9080",
         TransactionState = "open",
         Transaction = "transaction",
     };

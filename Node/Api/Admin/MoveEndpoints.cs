@@ -1,0 +1,193 @@
+using System.Text.Json.Serialization;
+using DistDb.Master;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Admin;
+
+/// <summary>
+/// The steps of <c>distdb move</c> (ADR 48). <c>GET /moves/{database}</c> returns the state of a database's move, and <c>POST</c> changes
+/// it. <c>GET /moves/{database}/copy</c> returns the copy at the source, and <c>PUT</c> loads it at the target's master.
+/// </summary>
+internal static class MoveEndpoints
+{
+    /// <summary>Enough for the addresses of nine nodes, and short enough for an error message.</summary>
+    private const int AddressLengthMax = 1000;
+
+    public static void Map(IEndpointRouteBuilder routes)
+    {
+        routes.MapGet("/moves/{database}", GetAsync).Needs(TokenRole.Admin);
+        routes.MapPost("/moves/{database}", StepAsync).Needs(TokenRole.Admin);
+        routes.MapGet("/moves/{database}/copy", ExportAsync).Needs(TokenRole.Admin);
+        routes.MapPut("/moves/{database}/copy", ImportAsync).Needs(TokenRole.Admin);
+    }
+
+    private static async Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node)
+    {
+        var name = ReadName(database);
+        var (move, exists, failure) = await node.Moves.ReadAsync(name, context.RequestAborted).ConfigureAwait(false);
+        var state = move?.State switch
+        {
+            MoveState.Leaving => MoveAnswer.Leaving,
+            MoveState.Moved => MoveAnswer.Moved,
+            MoveState.Arriving => MoveAnswer.Arriving,
+            _ => null,
+        };
+        return failure is null
+            ? Results.Json(
+                new MoveAnswer(name, node.ClusterId, exists, state, move?.Id, move?.OtherCluster, move?.Address),
+                ApiJsonContext.Default.MoveAnswer
+            )
+            : Problem.ToResult(failure);
+    }
+
+    private static async Task<IResult> StepAsync(string database, HttpContext context, ClusterNode node)
+    {
+        const string Example = """{"step": "cancel", "id": "0198c0de-0000-7000-8000-000000000000"}""";
+        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.MoveRequest, Example).ConfigureAwait(false);
+        var name = ReadName(database);
+        var (id, result) = await (request is { Step: MoveRequest.Fence } ? FenceAsync() : SubmitAsync()).ConfigureAwait(false);
+        return result is WriteResult.Done { Index: var index }
+            ? Results.Json(new MoveStepAnswer(id, index.Value), ApiJsonContext.Default.MoveStepAnswer)
+            : Problem.ToResult(((WriteResult.NotDone)result).Failure);
+
+        Task<(Guid, WriteResult)> FenceAsync() =>
+            request.OtherCluster is { } target && target != node.ClusterId
+                ? node.Moves.FenceAsync(
+                    name,
+                    target,
+                    ReadAddress(request.Address),
+                    ClientAccess.Of(context).BeginChange(),
+                    context.RequestAborted
+                )
+                : throw Bad("\"other_cluster\" must be the id of another cluster");
+
+        async Task<(Guid, WriteResult)> SubmitAsync()
+        {
+            var move = request.Id ?? throw Bad("\"id\" must be the id of the move");
+            Operation operation = request.Step switch
+            {
+                MoveRequest.Cancel => new MoveOperation(name, move, MoveStep.Cancel),
+                MoveRequest.Commit => new MoveOperation(name, move, MoveStep.Commit)
+                {
+                    TokenIds = [.. (request.Tokens ?? []).OfType<string>()],
+                },
+                MoveRequest.Activate => new MoveOperation(name, move, MoveStep.Activate),
+                MoveRequest.Forget => new MoveOperation(name, move, MoveStep.Forget),
+                MoveRequest.Delete => new DropDatabaseOperation(name, IfExists: false) { Move = move },
+                _ => throw Bad("\"step\" must be fence, cancel, commit, activate, delete or forget"),
+            };
+            var caller = ClientAccess.Of(context).BeginChange();
+            return (move, await node.Writes.SubmitAsync(operation, caller, context.RequestAborted).ConfigureAwait(false));
+        }
+    }
+
+    private static Task<IResult> ExportAsync(string database, HttpContext context, ClusterNode node, Gates gates) =>
+        BackupEndpoints.TransferAsync(context, node, gates, async folder =>
+        {
+            var (name, path) = (ReadName(database), Path.Combine(folder, "move"));
+            var id = Guid.TryParse(context.Request.Query["id"], out var parsed) ? parsed : throw Bad("\"id\" must be the id of the move");
+            if (await node.Moves.ExportAsync(name, id, path, context.RequestAborted).ConfigureAwait(false) is { } failure)
+            {
+                return Problem.ToResult(failure);
+            }
+
+            context.Response.ContentType = BackupEndpoints.SqliteType;
+            await BackupEndpoints.SendAsync(context, path).ConfigureAwait(false);
+            return Results.Empty;
+        });
+
+    private static Task<IResult> ImportAsync(string database, HttpContext context, ClusterNode node, SchemaGate schema, Gates gates) =>
+        BackupEndpoints.TransferAsync(context, node, gates, async folder =>
+        {
+            var (name, path) = (ReadName(database), Path.Combine(folder, "upload"));
+            if (BackupEndpoints.RefusalToRestore(BackupEndpoints.ReadName(name), node, schema) is { } refusal)
+            {
+                return refusal;
+            }
+
+            await BackupEndpoints.ReceiveAsync(context, path).ConfigureAwait(false);
+            List<string> warnings = [];
+            var (tokens, failure) = await node
+                .Moves.ImportAsync(name, path, ClientAccess.Of(context).BeginChange(), warnings, context.RequestAborted)
+                .ConfigureAwait(false);
+            return failure is null
+                ? Results.Json(new ArrivalAnswer(tokens, warnings), ApiJsonContext.Default.ArrivalAnswer)
+                : Problem.ToResult(failure);
+        });
+
+    /// <summary>A move drops the database at its source.</summary>
+    private static string ReadName(string text) =>
+        BackupEndpoints.ReadName(text) is var name && name.RefusalToDrop() is null
+            ? name.Value
+            : throw new RequestRejectedException(
+                FailureCode.Forbidden,
+                $"The database \"{name}\" cannot be moved, because every cluster has its own. Nothing was done."
+            );
+
+    /// <summary>Returns the addresses in the form in which clients compare them.</summary>
+    private static string ReadAddress(string? text)
+    {
+        var nodes = (text ?? "")
+            .Split(',', StringSplitOptions.TrimEntries)
+            .Select(node =>
+                Uri.TryCreate(node, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "" }
+                    ? url.GetLeftPart(UriPartial.Authority)
+                    : throw Bad("\"address\" must be addresses such as http://127.0.0.1:8080, separated by commas")
+            );
+        return string.Join(',', nodes) is { Length: <= AddressLengthMax } address
+            ? address
+            : throw Bad($"\"address\" can have at most {AddressLengthMax} characters");
+    }
+
+    private static RequestRejectedException Bad(string rule) => new(FailureCode.BadRequest, $"{rule}. Nothing was done.");
+}
+
+/// <summary>The response of <c>GET /moves/{database}</c>.</summary>
+/// <param name="Cluster">The id of the cluster that responds.</param>
+/// <param name="Exists">Whether it has the database's file, even if clients cannot use that.</param>
+/// <param name="State">The state of the move; null if there is none, like the following members.</param>
+/// <param name="Id">The id of the move.</param>
+/// <param name="OtherCluster">The id of the target; at the target, that of the source.</param>
+/// <param name="Address">Where clients are sent after the move.</param>
+internal sealed record MoveAnswer(string Database, Guid Cluster, bool Exists, string? State, Guid? Id, Guid? OtherCluster, string? Address)
+{
+    public const string Leaving = "leaving";
+    public const string Moved = "moved";
+    public const string Arriving = "arriving";
+}
+
+/// <summary>The body of <c>POST /moves/{database}</c>.</summary>
+/// <param name="Step">One of the constants.</param>
+/// <param name="Id">The id of the move; not for a fence, which begins one.</param>
+/// <param name="OtherCluster">For a fence, the id of the target.</param>
+/// <param name="Address">For a fence, the target's nodes as clients reach them, separated by commas.</param>
+/// <param name="Tokens">For a commit, <see cref="ArrivalAnswer.Tokens"/>.</param>
+[JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
+internal sealed record MoveRequest(
+    [property: JsonRequired] string Step,
+    Guid? Id = null,
+    Guid? OtherCluster = null,
+    string? Address = null,
+    IReadOnlyList<string>? Tokens = null
+)
+{
+    public const string Fence = "fence";
+    public const string Cancel = "cancel";
+    public const string Commit = "commit";
+    public const string Activate = "activate";
+    public const string Delete = "delete";
+    public const string Forget = "forget";
+}
+
+/// <summary>The response of <c>POST /moves/{database}</c>.</summary>
+/// <param name="Id">The id of the move.</param>
+/// <param name="Index">The log index of the step.</param>
+internal sealed record MoveStepAnswer(Guid Id, long Index);
+
+/// <summary>The response of <c>PUT /moves/{database}/copy</c>, if the copy equals the source.</summary>
+/// <param name="Tokens">The ids of the tokens that came with it.</param>
+/// <param name="Warnings">Objects that need attention, such as views that do not compile.</param>
+internal sealed record ArrivalAnswer(IReadOnlyList<string> Tokens, IReadOnlyList<string> Warnings);

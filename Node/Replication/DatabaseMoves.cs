@@ -1,0 +1,187 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>
+/// This cluster's steps in the move of a database to or from another one. It never contacts the other cluster: <c>distdb move</c> calls
+/// both in turn (ADR 48). Thread safe.
+/// </summary>
+internal sealed class DatabaseMoves(
+    TimeSpan requestTimeout,
+    DatabaseSet databases,
+    AppliedState applied,
+    ContentPinner pinner,
+    ReadBarrier barrier,
+    WriteService writer,
+    TransactionRegistry transactions,
+    DatabaseTransfers transfers,
+    NodeRuntime runtime
+)
+{
+    /// <summary>Reads the move of a database, with all steps that any node has acknowledged.</summary>
+    /// <returns>The move or null, and whether the cluster has the database's file; or why that is unknown.</returns>
+    public async Task<(DatabaseMove? Move, bool Exists, Failure? Failure)> ReadAsync(string name, CancellationToken cancellationToken)
+    {
+        var deadline = runtime.Time.DeadlineAfter(requestTimeout);
+        var failure = await barrier.WaitAsync(DatabaseName.Cluster, new(IsStrong: true), deadline, cancellationToken);
+        return (applied.Rules.Moves.GetValueOrDefault(name), databases.Names.Contains(name), failure);
+    }
+
+    /// <summary>Stops the writes of clients to a database.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="target">The id of the cluster that it moves to.</param>
+    /// <param name="address">The <see cref="DatabaseMove.Address"/>.</param>
+    /// <param name="caller">The client.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the fence.</param>
+    /// <returns>The id of the new move, and the result. No client chooses the id, so that a delayed request cannot revive a move.</returns>
+    public async Task<(Guid Id, WriteResult Result)> FenceAsync(
+        string name,
+        Guid target,
+        string address,
+        Caller caller,
+        CancellationToken cancellationToken
+    )
+    {
+        // While this one has the write lock, no client's transaction has it: those that wait have done nothing, and can begin at the
+        // target. If the lock is not available in time, the fence rolls back its owner, which is just as safe.
+        using var turn = transactions.Open(new() { Database = name, Mode = Data.Core.TransactionMode.Immediate }, out _);
+        if (turn is not null)
+        {
+            _ = await turn.BeginAsync(requestTimeout, cancellationToken);
+        }
+
+        var fence = new MoveOperation(name, runtime.NewGuid(), MoveStep.Fence) { OtherCluster = target, Address = address };
+        return (fence.Id, await writer.SubmitAsync(fence, caller, cancellationToken));
+    }
+
+    /// <summary>Copies a fenced database with all writes that it will ever have under this fence, as a <see cref="MoveFile"/>.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="id">The id of its move.</param>
+    /// <param name="path">The file to create. Temporary files are left in its folder.</param>
+    /// <param name="cancellationToken">Cancels between two steps.</param>
+    /// <returns>The reason for the failure, or null.</returns>
+    /// <exception cref="StorageFailedException">The disk failed, or is full.</exception>
+    /// <exception cref="IOException">The disk failed, or is full.</exception>
+    public async Task<Failure?> ExportAsync(string name, Guid id, string path, CancellationToken cancellationToken)
+    {
+        var (move, _, unknown) = await ReadAsync(name, cancellationToken);
+        if (unknown is not null || move is not { State: MoveState.Leaving } || move.Id != id)
+        {
+            return unknown ?? new(FailureCode.Conflict, $"The database \"{name}\" has no fence with this id. Nothing was done.");
+        }
+
+        // The fence is an entry of another lane, so a batch that began before it can be committed after it. This write of the node itself
+        // comes after that batch, and all later batches know the fence.
+        var last = new WriteCommand
+        {
+            Database = name,
+            IsTransaction = true,
+            Statements = [new("SELECT 1", StatementParameters.None)],
+        };
+        var result = await writer.WriteAsync(last, requestTimeout, memory: null, cancellationToken);
+        if (result is not WriteResult.Done { Index: var index })
+        {
+            return ((WriteResult.NotDone)result).Failure;
+        }
+
+        databases.RequireRoomToCopy(name, isRewritten: true);
+        var tokens = (applied.Rules.Tokens ?? TokenSet.Empty).OnlyFor(name).Select(token => token.ToArriving());
+        var arrival = new Arrival(id, applied.ClusterId, [.. tokens], [.. applied.SavedQueries.Where(query => query.Database == name)]);
+        return await ReadContentAsync(name, index, Write, cancellationToken);
+
+        Failure? Write(ContentSnapshot content, IReadOnlyList<string> digests)
+        {
+            content.CopyTo(_ => path + ".copy", cancellationToken);
+            var foreignKeys = !content.WithoutForeignKeys.Contains(name);
+            var backup = new BackupDescription(name, content.Index, content.TimeMs, arrival.Source, foreignKeys, databases.Library.Version);
+            new MoveFile(backup, arrival, digests).Write(path + ".copy", path, databases.Extensions);
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Creates a database from another cluster's copy, as <see cref="MoveState.Arriving"/>, and compares it with the source's digests. The
+    /// move may be committed only if this has succeeded. Only the master can do this.
+    /// </summary>
+    /// <param name="name">The database.</param>
+    /// <param name="path">The result of <see cref="ExportAsync"/>, which is consumed. Temporary files are left in its folder.</param>
+    /// <param name="caller">The client that sent the file.</param>
+    /// <param name="warnings">Receives the problems that do not prevent the move.</param>
+    /// <param name="cancellationToken">Cancels the transfer. The file may be loaded anyway.</param>
+    /// <returns>The ids of the tokens that came with it, or the reason for the failure.</returns>
+    /// <inheritdoc cref="ExportAsync" path="/exception"/>
+    public async Task<(IReadOnlyList<string> TokenIds, Failure? Failure)> ImportAsync(
+        string name,
+        string path,
+        Caller caller,
+        List<string> warnings,
+        CancellationToken cancellationToken
+    )
+    {
+        var (file, refusal) = await runtime.Run(
+            () => MoveFile.Prepare(path, name, databases.Extensions, warnings, cancellationToken),
+            cancellationToken
+        );
+        if (file is null)
+        {
+            return ([], refusal);
+        }
+
+        var result = await transfers.LoadArrivalAsync(path, name, file.Backup.ForeignKeys, file.Arrival, caller, cancellationToken);
+        return result is WriteResult.Done { Index: var index }
+            ? (
+                [.. file.Arrival.Tokens.Select(token => StoredToken.IdOf(token.Creation.Hash.Span))],
+                await ReadContentAsync(name, index, Compare, cancellationToken)
+            )
+            : ([], ((WriteResult.NotDone)result).Failure);
+
+        Failure? Compare(ContentSnapshot _, IReadOnlyList<string> digests)
+        {
+            var differing = digests.Except(file.Digests).Concat(file.Digests.Except(digests)).Select(digest => digest.Split(' ', 2)[^1]);
+            return differing.Distinct().ToList() is [_, ..] tables
+                ? new(
+                    FailureCode.Conflict,
+                    $"The copy of \"{name}\" differs from the source in {string.Join(", ", tables)}, so it must not be used. Check the "
+                        + "source with 'distdb verify', and that both clusters have the same version of SQLite and the same extensions."
+                )
+                : null;
+        }
+    }
+
+    /// <summary>Calls a function with a snapshot of a database that has an entry, and with the digests of its content.</summary>
+    private async Task<Failure?> ReadContentAsync(
+        string name,
+        LogIndex index,
+        Func<ContentSnapshot, IReadOnlyList<string>, Failure?> read,
+        CancellationToken cancellationToken
+    )
+    {
+        var unavailable = new Failure(FailureCode.NotReady, $"This node cannot read the database \"{name}\" now; try again in a moment.");
+        if (await barrier.WaitAsync(name, new(IsStrong: true), runtime.Time.DeadlineAfter(requestTimeout), cancellationToken) is { } behind)
+        {
+            return behind;
+        }
+
+        try
+        {
+            using var content = await pinner.PinAsync(name, index, cancellationToken);
+            return content is not { Names: [_] }
+                ? unavailable
+                : await runtime.Run(() => read(content, content.Open(name).DigestForMove(cancellationToken)), cancellationToken);
+        }
+        catch (DatabaseTamperedException)
+        {
+            // The next write finds the damage too, and starts the repair.
+            return unavailable;
+        }
+    }
+}
