@@ -21,7 +21,7 @@ internal sealed class Cluster
     /// </summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
 
-    private static readonly ConcurrentDictionary<(string Servers, string? Token, string? Ca), Cluster> _known = [];
+    private static readonly ConcurrentDictionary<(string Servers, string? Token, string? Ca, string? Trusted), Cluster> _known = [];
 
     private readonly Uri[] _servers;
     private readonly LeaderFinder _leader;
@@ -31,8 +31,10 @@ internal sealed class Cluster
     /// <param name="servers">The addresses of the nodes. Requests begin with the first.</param>
     /// <param name="token">The bearer token; null for none, or that of the HTTP client.</param>
     /// <param name="http">Sends the requests, without a timeout of its own.</param>
-    public Cluster(Uri[] servers, string? token, HttpClient http)
+    /// <param name="trusted">The nodes of other clusters to which databases may move; null or empty to follow none.</param>
+    public Cluster(Uri[] servers, string? token, HttpClient http, Uri[]? trusted = null)
     {
+        Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, token, http)) : null;
         _servers = servers;
         Http = new(http, token);
         Transport = Network = new(Http, new(servers.Length > 1 ? ConnectionLimits.FailoverSilence : ConnectionLimits.SingleServerSilence));
@@ -41,6 +43,9 @@ internal sealed class Cluster
 
     /// <summary>The node for reads: the last that responded, unless it was only chosen as the leader.</summary>
     public Uri Current => _servers[Volatile.Read(ref _current)];
+
+    /// <summary>Where its databases have moved; null if they are not followed.</summary>
+    public Forwarding? Forwarding { get; }
 
     /// <summary>Sends requests that are no calls.</summary>
     public NodeHttp Http { get; }
@@ -72,14 +77,20 @@ internal sealed class Cluster
             (
                 string.Join(',', settings.Servers.Select(server => server.Authority)) + settings.Servers[0].Scheme,
                 settings.Token,
-                settings.Ca
+                settings.Ca,
+                string.Join<Uri>(',', settings.TrustedServers)
             ),
-            key => new(settings.Servers, key.Token, HttpClients.Of(key.Ca))
+            key => new(settings.Servers, key.Token, HttpClients.Of(key.Ca), settings.TrustedServers)
         );
 
     /// <summary>Creates the state for the connections of a data source with its own handler.</summary>
     public static Cluster Of(ParsedConnectionString settings, HttpMessageHandler handler) =>
-        new(settings.Servers, settings.Token, new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan });
+        new(
+            settings.Servers,
+            settings.Token,
+            new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan },
+            settings.TrustedServers
+        );
 
     /// <summary>Contacts a node, unless that has been done, and sets the <see cref="ServerVersion"/>.</summary>
     /// <exception cref="DistDbException">No node responded, or the token is not valid.</exception>
@@ -89,6 +100,13 @@ internal sealed class Cluster
             : (
                 await SendAsync(new(timeout), (server, _, limit) => Network.ConnectAsync(server, limit), cancellation).ConfigureAwait(false)
             ).SqliteVersion;
+
+    /// <summary>Closes the connections after their current calls, also those to the clusters that databases have moved to.</summary>
+    public void Close()
+    {
+        Network.Close();
+        Forwarding?.Close();
+    }
 
     /// <summary>Records the log index of a response. The recorded index never decreases.</summary>
     public void RecordIndex(long index)
@@ -118,11 +136,10 @@ internal sealed class Cluster
 
     /// <summary>Records the index of a strong read, which includes all acknowledged writes.</summary>
     /// <exception cref="DistDbException">No node could confirm it.</exception>
-    public async Task CatchUpAsync(string database, TimeSpan timeout, CancellationToken cancellation)
+    public async Task CatchUpAsync(string database, ServerRequest request, CancellationToken cancellation)
     {
         var seen = Index;
-        var read = new Call(CallKind.Query, [BoundStatement.Nothing.ForCall()]) { Database = database, Options = CallOptions.Strong };
-        RecordLogEnd((await SendAsync(read, timeout, cancellation).ConfigureAwait(false)).Index, seen);
+        RecordLogEnd((await SendAsync(StrongRead(database), request, streams: false, cancellation).ConfigureAwait(false)).Index, seen);
     }
 
     /// <summary>
@@ -133,7 +150,7 @@ internal sealed class Cluster
     {
         try
         {
-            await CatchUpAsync(database, _indexCheckTimeout, cancellation).ConfigureAwait(false);
+            await CatchUpAsync(database, new(_indexCheckTimeout), cancellation).ConfigureAwait(false);
         }
         catch (DistDbException)
         {
@@ -147,23 +164,27 @@ internal sealed class Cluster
     /// <param name="cancellation">Cancels the call; its outcome is then unknown.</param>
     /// <param name="streams">Whether to return at the first rows of a query. A failure after them cannot be hidden by another attempt.</param>
     /// <param name="waitsForTurn">See <see cref="ServerRequest.WaitsForTurn"/>.</param>
+    /// <param name="mayBeDone">See <see cref="ServerRequest.MayBeDone"/>.</param>
     /// <exception cref="DistDbException">The call was rejected, or no node responded.</exception>
     public Task<Answer> SendAsync(
         Call call,
         TimeSpan timeout,
         CancellationToken cancellation,
         bool streams = false,
-        bool waitsForTurn = false
+        bool waitsForTurn = false,
+        bool mayBeDone = false
     ) =>
         SendAsync(
+            call,
             new(timeout)
             {
                 MayWrite = call.Id is not null,
                 Id = call.Id,
                 PrefersLeader = PrefersLeader(call),
                 WaitsForTurn = waitsForTurn,
+                MayBeDone = mayBeDone,
             },
-            (server, left, limit) => TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams),
+            streams,
             cancellation
         );
 
@@ -189,7 +210,7 @@ internal sealed class Cluster
         }
 
         var start = TimeProvider.System.GetTimestamp();
-        var mayBeDone = false;
+        var mayBeDone = request.MayBeDone;
         var wasRetried = false;
         NodeFailure? reported = null;
         Uri? next = null;
@@ -221,7 +242,7 @@ internal sealed class Cluster
                 throw Explain(request, TimedOut(server, request, reported), mayBeDone: true);
             }
 
-            if (next is null && failure.IsRetryable && failure.Code is not ("not_master" or "overloaded"))
+            if (next is null && failure.IsRetryable && failure.Code is not ("not_master" or "overloaded" or "moving"))
             {
                 _leader.Forget(place);
             }
@@ -235,7 +256,8 @@ internal sealed class Cluster
                 continue;
             }
 
-            if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver))
+            var mayBeBehind = request.HasNewToken && failure.Code is "unauthorized" or "forbidden" && tries + 1 < _servers.Length;
+            if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver) && !mayBeBehind)
             {
                 // Only these errors come after the leader has looked for the key of an earlier attempt.
                 throw Explain(
@@ -302,6 +324,10 @@ internal sealed class Cluster
         return answer;
     }
 
+    /// <summary>A query without a table, whose index includes all acknowledged writes.</summary>
+    public static Call StrongRead(string database) =>
+        new(CallKind.Query, [BoundStatement.Nothing.ForCall()]) { Database = database, Options = CallOptions.Strong };
+
     /// <summary>The <see cref="Call.TimeoutMs"/> for a time; for null, the longest that the node allows.</summary>
     public static int ToTimeoutMs(TimeSpan? time) => (int)Math.Clamp(time?.TotalMilliseconds ?? int.MaxValue, 1, int.MaxValue);
 
@@ -334,6 +360,11 @@ internal sealed class Cluster
                 + "you repeat it.";
         }
 
+        if (failure.Error?.Address is { } address)
+        {
+            message += $" A connection follows the database if its \"Trusted Servers\" has {address}, unless it is \"Offline\".";
+        }
+
         return new(message, failure.Code, isTransient, outcome, inner)
         {
             SqliteExtendedErrorCode = failure.Error?.SqliteCode ?? 0,
@@ -343,8 +374,16 @@ internal sealed class Cluster
             Server = failure.Server,
             WriteId = request.MayWrite ? request.Id : null,
             HttpStatus = failure.Status,
+            MovedTo = failure.Error?.Address,
         };
     }
+
+    private Task<Answer> SendAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation) =>
+        SendAsync(
+            request,
+            (server, left, limit) => TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams),
+            cancellation
+        );
 
     private static NodeFailure TimedOut(Uri server, ServerRequest request, NodeFailure? reported) =>
         reported

@@ -21,6 +21,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     private const string ModeKey = "Transaction Mode";
     private const string ForeignKeysKey = "Foreign Keys";
     private const string OfflineKey = "Offline";
+    private const string TrustedKey = "Trusted Servers";
 
     private const int TimeoutDefault = 30;
 
@@ -35,6 +36,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         ModeKey,
         ForeignKeysKey,
         OfflineKey,
+        TrustedKey,
     ];
 
     private static readonly Dictionary<string, string> _names = new(StringComparer.OrdinalIgnoreCase)
@@ -55,6 +57,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         ["TransactionMode"] = ModeKey,
         [ForeignKeysKey] = ForeignKeysKey,
         [OfflineKey] = OfflineKey,
+        [TrustedKey] = TrustedKey,
+        ["TrustedServers"] = TrustedKey,
     };
 
     /// <summary>Creates a connection string with default values.</summary>
@@ -136,6 +140,16 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[OfflineKey] = value;
     }
 
+    /// <summary>
+    /// Comma-separated base addresses of the nodes of other clusters. If a database has moved to one of them (<c>distdb move</c>), its
+    /// commands and the token are sent there. Null to follow no database, so that its commands fail with the code <c>moved</c>.
+    /// </summary>
+    public string? TrustedServers
+    {
+        get => Text(TrustedKey);
+        set => this[TrustedKey] = value;
+    }
+
     /// <inheritdoc/>
     public override ICollection Keys => _keys;
 
@@ -160,6 +174,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 ModeKey => TransactionMode,
                 ForeignKeysKey => ForeignKeys,
                 OfflineKey => Offline,
+                TrustedKey => TrustedServers!,
                 _ => CommandTimeout,
             };
         set
@@ -194,7 +209,10 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     }
 
     /// <summary>The parsed addresses, each with a scheme and a host.</summary>
-    internal Uri[] ServerAddresses => ReadServers(Servers);
+    internal Uri[] ServerAddresses => ReadServers(ServersKey, Servers);
+
+    /// <summary>The parsed <see cref="TrustedServers"/>.</summary>
+    internal Uri[] TrustedAddresses => TrustedServers is { } text ? ReadServers(TrustedKey, text) : [];
 
     /// <summary>Checks the combination of the keywords. Another node would neither see the outbox nor know the ids of its writes.</summary>
     /// <exception cref="ArgumentException">It is invalid.</exception>
@@ -222,8 +240,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     {
         switch (name)
         {
-            case ServersKey:
-                _ = ReadServers(text);
+            case ServersKey or TrustedKey:
+                _ = ReadServers(name, text);
                 break;
             case ConsistencyKey when !Enum.TryParse<DistDbConsistency>(text, ignoreCase: true, out var level) || !Enum.IsDefined(level):
                 throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local or strong.");
@@ -238,25 +256,26 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         }
     }
 
-    private static Uri[] ReadServers(string text)
+    private static Uri[] ReadServers(string key, string text)
     {
-        var servers = text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(ReadServer).ToArray();
-        return servers.Length == 0 ? throw new ArgumentException($"The connection string's \"{ServersKey}\" is empty.")
+        var servers = text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+            .Select(server => ReadServer(key, server))
+            .ToArray();
+        return servers.Length == 0 ? throw new ArgumentException($"The connection string's \"{key}\" is empty.")
             : servers.Select(server => server.Scheme).Distinct().Count() > 1
                 ? throw new ArgumentException(
-                    $"The connection string's \"{ServersKey}\" has both http and https addresses; use only one "
+                    $"The connection string's \"{key}\" has both http and https addresses; use only one "
                         + "of them, so that a token is never sent over plain http."
                 )
             : servers;
     }
 
-    private static Uri ReadServer(string text) =>
+    private static Uri ReadServer(string key, string text) =>
         Uri.TryCreate(text, UriKind.Absolute, out var address)
         && address.Scheme is "http" or "https"
         && address is { Host.Length: > 0, PathAndQuery: "/", UserInfo: "" }
             ? address
             : throw new ArgumentException(
-                $"The connection string's \"{ServersKey}\" contains \"{text}\", which is not a valid address. "
-                    + "Example: http://127.0.0.1:8080."
+                $"The connection string's \"{key}\" contains \"{text}\", which is not a valid address. " + "Example: http://127.0.0.1:8080."
             );
 }

@@ -61,7 +61,7 @@ public sealed class DistDbDataSource : DbDataSource
     protected override void Dispose(bool disposing)
     {
         _outbox.StopWatching();
-        _cluster?.Network.Close();
+        _cluster?.Close();
         base.Dispose(disposing);
     }
 
@@ -69,7 +69,7 @@ public sealed class DistDbDataSource : DbDataSource
     protected override ValueTask DisposeAsyncCore()
     {
         _outbox.StopWatching();
-        _cluster?.Network.Close();
+        _cluster?.Close();
         return base.DisposeAsyncCore();
     }
 }

@@ -50,6 +50,9 @@ public sealed class DistDbException : DbException
     /// <summary>The idempotency key of the write; null for reads and transactions.</summary>
     public string? WriteId { get; internal init; }
 
+    /// <summary>If the <see cref="Code"/> is <c>moved</c>, the nodes that have the database now, separated by commas.</summary>
+    public string? MovedTo { get; internal init; }
+
     /// <summary>The HTTP status that belongs to the <see cref="Code"/>; 0 if no node responded.</summary>
     public int HttpStatus { get; internal init; }
 

@@ -19,8 +19,8 @@ internal sealed class Execution
     public Execution(DistDbConnection connection, IReadOnlyList<BoundStatement> statements, TimeSpan timeout) =>
         (_connection, _session, _statements, _timeout) = (connection, connection.Session, statements, timeout);
 
-    /// <summary>The shared state of the cluster.</summary>
-    public Cluster Cluster { get; private init; } = null!;
+    /// <summary>Leads to the cluster that has the database.</summary>
+    private Route Route { get; init; } = null!;
 
     public TimeSpan Timeout => _timeout;
 
@@ -45,7 +45,7 @@ internal sealed class Execution
         var cluster = (connection ?? throw new InvalidOperationException("The command has no connection.")).Cluster;
         connection.Transaction?.Open();
         return connection.Transaction == transaction
-            ? new(connection, statements, DistDbConnection.ToTimeout(seconds)) { Cluster = cluster }
+            ? new(connection, statements, DistDbConnection.ToTimeout(seconds)) { Route = new(cluster, connection.Database) }
             : throw new InvalidOperationException(
                 transaction is null ? "The connection has an open transaction. Assign it to the command's Transaction."
                 : transaction.Connection is null ? "The command's transaction has ended."
@@ -235,13 +235,13 @@ internal sealed class Execution
         {
             var answer =
                 kind == CallKind.Query
-                    ? Cluster.SendAsync(call, _timeout, cancellation, streams)
+                    ? Route.SendAsync(call, _timeout, cancellation, streams)
                     : SendWithIdAsync(call, streams, cancellation);
             return (await answer.ConfigureAwait(false)).Results[0];
         }
         catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && call.MinIndex > 0)
         {
-            await Cluster.CheckIndexAsync(call.Database, cancellation).ConfigureAwait(false);
+            await Route.Cluster.CheckIndexAsync(call.Database, cancellation).ConfigureAwait(false);
             throw;
         }
     }
@@ -270,25 +270,25 @@ internal sealed class Execution
         {
             Database = _connection.Database,
             Options = options | (_connection.IsOffline ? CallOptions.Offline : default),
-            MinIndex = Cluster.Index,
+            MinIndex = Route.Cluster.Index,
             Counters = _session.Counters,
         };
 
     /// <summary>Sends a call that may write, and updates the connection's counters.</summary>
     private async Task<Answer> SendWithIdAsync(Call call, bool streams, CancellationToken cancellation)
     {
-        var id = Cluster.Ids.Take();
+        var id = Route.Ids.Take();
 
         // An offline write is still in progress after its answer, so it cannot be part of a session.
         call = call with { Id = call.Has(CallOptions.Offline) ? Guid.CreateVersion7().ToString("N") : id.ToString() };
         Answer answer;
         try
         {
-            answer = await Cluster.SendAsync(call, _timeout, cancellation, streams).ConfigureAwait(false);
+            answer = await Route.SendAsync(call, _timeout, cancellation, streams).ConfigureAwait(false);
         }
         catch (DistDbException e)
         {
-            Cluster.Ids.Release(id, e);
+            Route.Ids.Release(id, e);
             _session.Record(e.Counters);
             throw;
         }
@@ -298,11 +298,13 @@ internal sealed class Execution
             throw;
         }
 
-        Cluster.Ids.Release(id);
+        Route.Ids.Release(id);
         _session.Record(answer.Counters);
-        if (answer is { IsTentative: false, Results: [{ RowsAffected: not null }, ..] })
+
+        // After a move, the call's index belongs to another log than the answer's.
+        if (answer is { IsTentative: false, Results: [{ RowsAffected: not null }, ..] } && !Route.HasFollowed)
         {
-            Cluster.RecordLogEnd(answer.Index, call.MinIndex);
+            Route.Cluster.RecordLogEnd(answer.Index, call.MinIndex);
         }
 
         return answer;

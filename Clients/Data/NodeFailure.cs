@@ -43,7 +43,8 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
                 or "no_quorum"
                 or "overloaded"
                 or "not_ready"
-                or "repairing";
+                or "repairing"
+                or "moving";
 
     /// <summary>Whether the request has timed out while it waited, not in a statement (<c>SQLITE_INTERRUPT</c>).</summary>
     public bool IsWaitOver => Code == "timeout" && Error?.SqliteCode != 9 && TransactionState != "open";

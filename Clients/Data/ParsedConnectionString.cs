@@ -12,12 +12,16 @@ internal sealed class ParsedConnectionString
         (Servers, Database, Token, Ca) = (values.ServerAddresses, values.Database, values.Token, values.Ca);
         (Consistency, CommandTimeout, TransactionMode) = (values.Consistency, values.CommandTimeout, values.TransactionMode);
         (ForeignKeys, Offline) = (values.ForeignKeys, values.Offline);
+        TrustedServers = values.TrustedAddresses;
         values.Token = null;
         TextWithoutToken = Token is null ? text : values.ConnectionString;
     }
 
     /// <summary>The addresses of the nodes; do not modify them.</summary>
     public Uri[] Servers { get; }
+
+    /// <summary>The addresses in <see cref="DistDbConnectionStringBuilder.TrustedServers"/>; do not modify them.</summary>
+    public Uri[] TrustedServers { get; }
 
     /// <inheritdoc cref="DistDbConnectionStringBuilder.Database"/>
     public string Database { get; }

@@ -7,6 +7,12 @@ internal sealed record ServerRequest(TimeSpan Timeout)
     /// <summary>Whether the request may write. If it fails, the caller must then know whether it was executed.</summary>
     public bool MayWrite { get; init; }
 
+    /// <summary>Whether an attempt in the cluster that had the database before may have been executed.</summary>
+    public bool MayBeDone { get; init; }
+
+    /// <summary>Whether the token has just moved to this cluster, so that a node which is behind may not know it.</summary>
+    public bool HasNewToken { get; init; }
+
     /// <summary>Whether other nodes must forward the request, or those that follow it, to the leader.</summary>
     public bool PrefersLeader { get; init; }
 

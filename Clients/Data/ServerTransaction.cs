@@ -9,11 +9,10 @@ namespace DistDb.Data;
 /// response, it is rolled back, and all further statements fail.
 /// </summary>
 /// <param name="session">Has the counters and the settings.</param>
-/// <param name="cluster">The nodes.</param>
-/// <param name="database">The database.</param>
+/// <param name="route">The database and its nodes.</param>
 /// <param name="options">Its mode, and whether foreign keys are enforced.</param>
 [SuppressMessage("Design", "CA1001", Justification = "Each end of the transaction disposes its KeepAlive.")]
-internal sealed class ServerTransaction(Session session, Cluster cluster, string database, DistDbTransactionOptions options)
+internal sealed class ServerTransaction(Session session, Route route, DistDbTransactionOptions options)
 {
     /// <summary>
     /// The leader executes the statements again for the commit, and then a follower. Each may need three times as long as at first.
@@ -91,7 +90,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
-            var counters = await new TransactionCommit(cluster, server, id, database, _mayHaveWritten, timeout)
+            var counters = await new TransactionCommit(route, server, id, _mayHaveWritten, timeout)
                 .RunAsync(session.Counters, cancellation)
                 .ConfigureAwait(false);
 
@@ -170,14 +169,14 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         {
             try
             {
-                return await cluster.TryAsync(place.Server, step, limit.Token).ConfigureAwait(false);
+                return await route.Cluster.TryAsync(place.Server, step, limit.Token).ConfigureAwait(false);
             }
             catch (NodeFailure e) when (NeedsMaster(e))
             {
                 return await SendToMasterAsync(e, step, limit.Token).ConfigureAwait(false);
             }
         }
-        catch (NodeFailure e) when (e.Code != DistDbException.Unreachable)
+        catch (NodeFailure e) when (e.Code is not (DistDbException.Unreachable or "moving" or "moved"))
         {
             var failure = Cluster.Explain(new(timeout), e, mayBeDone: false);
             if (e.TransactionState is not (null or "open") || e.Code is "no_such_transaction" or "internal")
@@ -191,7 +190,8 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         {
             // The node may have executed the statements. Do not retry; without a commit they have no effect.
             var why =
-                e is NodeFailure ? e.Message
+                e is NodeFailure { Code: "moving" or "moved" } ? $"The database \"{route.Database}\" is being moved to another cluster."
+                : e is NodeFailure ? e.Message
                 : cancellation.IsCancellationRequested ? "A command was cancelled."
                 : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
             _loss = new(
@@ -217,11 +217,11 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     private async Task<Answer> SendToMasterAsync(NodeFailure refusal, Call step, CancellationToken cancellation)
     {
         NodeFailure? unreachable = null;
-        foreach (var server in cluster.FindMaster(refusal))
+        foreach (var server in route.Cluster.FindMaster(refusal))
         {
             try
             {
-                return await cluster.TryAsync(server, step, cancellation).ConfigureAwait(false);
+                return await route.Cluster.TryAsync(server, step, cancellation).ConfigureAwait(false);
             }
             catch (NodeFailure e) when (NeedsMaster(e) || e is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: false })
             {
@@ -239,10 +239,10 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
     {
         // The others read on the leader, which has all entries. So does a concurrent one, unless its token may only read.
-        var minIndex = _options.Mode == DistDbTransactionMode.Immediate ? 0 : cluster.Index;
+        var minIndex = _options.Mode == DistDbTransactionMode.Immediate ? 0 : route.Cluster.Index;
         var call = new Call(CallKind.Begin, [.. statements.Select(statement => statement.ForCall())])
         {
-            Database = database,
+            Database = route.Database,
             Mode = _options.Mode switch
             {
                 DistDbTransactionMode.ReadOnly => TransactionMode.ReadOnly,
@@ -262,7 +262,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         try
         {
             // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
-            var answer = await cluster.SendAsync(call, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
+            var answer = await route.SendAsync(call, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
             Opened(answer.Server!, answer.Transaction!);
             return answer;
         }
@@ -290,7 +290,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
             await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
             if (_loss.Code == "timeout" && minIndex > 0)
             {
-                await cluster.CheckIndexAsync(database, cancellation).ConfigureAwait(false);
+                await route.Cluster.CheckIndexAsync(route.Database, cancellation).ConfigureAwait(false);
             }
 
             throw;
@@ -300,7 +300,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
     private void Opened(Uri server, string id)
     {
         _place = (server, id);
-        _keepAlive = new(cluster, server, id);
+        _keepAlive = new(route.Cluster, server, id);
     }
 
     private void Lose(DistDbException reason)
@@ -321,7 +321,7 @@ internal sealed class ServerTransaction(Session session, Cluster cluster, string
         limit.CancelAfter(_rollbackTimeout);
         try
         {
-            await cluster.TryAsync(server, new(CallKind.Rollback, []) { Transaction = id }, limit.Token).ConfigureAwait(false);
+            await route.Cluster.TryAsync(server, new(CallKind.Rollback, []) { Transaction = id }, limit.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {

@@ -8,24 +8,16 @@ namespace DistDb.Data;
 /// for only one write. So if another write with this key is rejected, the transaction was committed; if it succeeds, the transaction can
 /// never be committed (ADR 20).
 /// </summary>
-/// <param name="cluster">The nodes.</param>
+/// <param name="route">The transaction's database and its nodes.</param>
 /// <param name="server">The transaction's node.</param>
 /// <param name="transaction">The transaction's id.</param>
-/// <param name="database">The transaction's database.</param>
 /// <param name="mayHaveWritten">False if the transaction has only read.</param>
 /// <param name="timeout">Time limit for the commit, and for each request that determines its result.</param>
-internal sealed class TransactionCommit(
-    Cluster cluster,
-    Uri server,
-    string transaction,
-    string database,
-    bool mayHaveWritten,
-    TimeSpan timeout
-)
+internal sealed class TransactionCommit(Route route, Uri server, string transaction, bool mayHaveWritten, TimeSpan timeout)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
-    private readonly NumberedId _id = cluster.Ids.Take();
+    private readonly NumberedId _id = route.Ids.Take();
     private SessionCounters? _committedCounters;
 
     /// <param name="counters">The connection's counters.</param>
@@ -37,12 +29,12 @@ internal sealed class TransactionCommit(
         try
         {
             var committed = await CommitAsync(counters, cancellation).ConfigureAwait(false);
-            cluster.Ids.Release(_id);
+            route.Ids.Release(_id);
             return committed;
         }
         catch (DistDbException e)
         {
-            cluster.Ids.Release(_id, e);
+            route.Ids.Release(_id, e);
             throw;
         }
     }
@@ -100,7 +92,7 @@ internal sealed class TransactionCommit(
             {
                 try
                 {
-                    _committedCounters = (await cluster.TryAsync(server, commit, limit.Token).ConfigureAwait(false)).Counters;
+                    _committedCounters = (await route.Cluster.TryAsync(server, commit, limit.Token).ConfigureAwait(false)).Counters;
                     return null;
                 }
                 catch (NodeFailure e) when (mayBeDone || e.Code == "no_such_transaction")
@@ -113,7 +105,7 @@ internal sealed class TransactionCommit(
                     // Try once more, because only the connection may have failed.
                     mayBeDone = true;
                 }
-                catch (NodeFailure e) when (e.Code == DistDbException.Unreachable)
+                catch (NodeFailure e) when (e.Code is DistDbException.Unreachable or "moving" or "moved")
                 {
                     throw Lost(e);
                 }
@@ -137,24 +129,24 @@ internal sealed class TransactionCommit(
     /// <summary>Sends a write without changes that has the commit's key, to any node.</summary>
     private async Task<bool> WasCommittedAsync(CancellationToken cancellation)
     {
-        var write = new Call(CallKind.Batch, [BoundStatement.Nothing.ForCall()]) { Database = database, Id = _id.ToString() };
+        var write = new Call(CallKind.Batch, [BoundStatement.Nothing.ForCall()]) { Database = route.Database, Id = _id.ToString() };
         try
         {
-            await cluster.SendAsync(write, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
+            await route.SendAsync(write, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
             return false;
         }
         catch (DistDbException e) when (e.Code == "id_reused")
         {
             // Later reads must see the transaction. The index of a strong read is at least that of the commit.
-            await cluster.CatchUpAsync(database, timeout, cancellation).ConfigureAwait(false);
+            await route.CatchUpAsync(timeout, cancellation).ConfigureAwait(false);
             return true;
         }
     }
 
     private string Describe(Exception failure) =>
-        failure is NodeFailure { Code: DistDbException.Unreachable }
-            ? failure.Message
-            : $"{server.GetLeftPart(UriPartial.Authority)} did not confirm the commit.";
+        failure is NodeFailure { Code: DistDbException.Unreachable } ? failure.Message
+        : failure is NodeFailure { Code: "moving" or "moved" } ? $"The database \"{route.Database}\" is being moved to another cluster."
+        : $"{server.GetLeftPart(UriPartial.Authority)} did not confirm the commit.";
 
     private DistDbException Lost(Exception failure) =>
         new(

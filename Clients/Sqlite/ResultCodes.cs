@@ -33,6 +33,7 @@ internal static class ResultCodes
 
             // With a cause, the rows of a query have stopped coming, and a repeated step would return the first ones again.
             { Code: "timeout", SqliteErrorCode: 0 or SQLITE_BUSY, InnerException: null } => SQLITE_BUSY,
+            { Code: "moving" } => SQLITE_BUSY,
             { Code: "transaction_lost" or "transaction_timeout" or "no_such_transaction" } => SQLITE_ABORT_ROLLBACK,
             { Code: "disk_full" } => SQLITE_FULL,
             { Code: "too_large" } => SQLITE_TOOBIG,

@@ -1,0 +1,100 @@
+using DistDb.Data.Calls;
+using DistDb.Data.Core;
+
+namespace DistDb.Data;
+
+/// <summary>Sends the calls of one command or transaction to the cluster that has its database, also after a move (ADR 48).</summary>
+/// <param name="home">The cluster of the connection string.</param>
+/// <param name="database">The database.</param>
+internal sealed class Route(Cluster home, string database)
+{
+    /// <summary>The database.</summary>
+    public string Database => database;
+
+    /// <summary>The cluster that gets the next call, or has answered the last one. Log indexes are valid only there.</summary>
+    public Cluster Cluster { get; private set; } = home.Forwarding?.Find(database) ?? home;
+
+    /// <summary>Whether a call was sent on to another cluster.</summary>
+    public bool HasFollowed { get; private set; }
+
+    /// <summary>The ids for writes. They move with the database, so a write keeps its id.</summary>
+    public WriteIds Ids => home.Ids;
+
+    /// <inheritdoc cref="Cluster.SendAsync(Call, TimeSpan, CancellationToken, bool, bool, bool)"/>
+    public Task<Answer> SendAsync(
+        Call call,
+        TimeSpan timeout,
+        CancellationToken cancellation,
+        bool streams = false,
+        bool waitsForTurn = false
+    ) =>
+        // An offline write must not overtake those that wait in this node's outbox.
+        home.Forwarding
+            is null
+        || call.Has(CallOptions.Offline)
+            ? Cluster.SendAsync(call, timeout, cancellation, streams, waitsForTurn)
+            : FollowAsync(home.Forwarding, call, timeout, streams, waitsForTurn, cancellation);
+
+    /// <summary>Makes later reads see all acknowledged writes.</summary>
+    /// <exception cref="DistDbException">No node could confirm them.</exception>
+    public async Task CatchUpAsync(TimeSpan timeout, CancellationToken cancellation)
+    {
+        var (cluster, seen) = (Cluster, Cluster.Index);
+        var answer = await SendAsync(Cluster.StrongRead(database), timeout, cancellation).ConfigureAwait(false);
+        if (cluster == Cluster)
+        {
+            cluster.RecordLogEnd(answer.Index, seen);
+        }
+    }
+
+    private async Task<Answer> FollowAsync(
+        Forwarding forwarding,
+        Call call,
+        TimeSpan timeout,
+        bool streams,
+        bool waitsForTurn,
+        CancellationToken cancellation
+    )
+    {
+        var (start, mayBeDone) = (TimeProvider.System.GetTimestamp(), false);
+        for (var moves = 0; ; moves++)
+        {
+            try
+            {
+                if (moves > 0)
+                {
+                    // A node that is behind has no database yet, or still the one from before it moved away and back.
+                    var request = new ServerRequest(Left())
+                    {
+                        MayWrite = mayBeDone,
+                        MayBeDone = mayBeDone,
+                        Id = call.Id,
+                        HasNewToken = true,
+                    };
+                    await Cluster.CatchUpAsync(database, request, cancellation).ConfigureAwait(false);
+                    forwarding.Remember(database, Cluster);
+                    call = call with { MinIndex = Cluster.Index };
+                }
+
+                return await Cluster.SendAsync(call, Left(), cancellation, streams, waitsForTurn, mayBeDone).ConfigureAwait(false);
+            }
+            catch (DistDbException e) when (e.MovedTo is { } address && forwarding.Resolve(address) is { } next)
+            {
+                // Two clusters name each other while a node is behind, or if an operator has made a mistake.
+                var pause = moves == 0 ? TimeSpan.Zero : Backoff.Delay(moves - 1, retryAfter: TimeSpan.Zero);
+                if (timeout != Timeout.InfiniteTimeSpan && TimeProvider.System.GetElapsedTime(start) + pause >= timeout)
+                {
+                    throw;
+                }
+
+                (Cluster, HasFollowed, mayBeDone) = (next, true, e.Outcome == DistDbOutcome.Unknown);
+                await Task.Delay(pause, cancellation).ConfigureAwait(false);
+            }
+        }
+
+        TimeSpan Left() =>
+            timeout == Timeout.InfiniteTimeSpan
+                ? timeout
+                : TimeSpan.FromMilliseconds(Math.Max(1, (timeout - TimeProvider.System.GetElapsedTime(start)).TotalMilliseconds));
+    }
+}
