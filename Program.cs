@@ -82,6 +82,7 @@ internal static class Program
         root.Add(RestoreTool.Create());
         root.Add(DecryptTool.Create());
         root.Add(ImportTool.Create());
+        root.Add(MoveTool.Create());
         root.Add(CompletionTool.Create());
         root.Add(ManualTool.Create(BuildVersion.Current));
         return root;

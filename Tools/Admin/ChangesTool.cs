@@ -156,6 +156,13 @@ internal static class ChangesTool
                     await streams.Error.WriteLineAsync($"distdb: {root.GetProperty("detail").GetString()}");
                     _isOver = true;
                     break;
+                case "moved":
+                    await streams.Error.WriteLineAsync(
+                        $"distdb: the database has moved to {root.GetProperty("address").GetString()}. Read its tables there, and follow "
+                            + "its changes from the index of that response."
+                    );
+                    _isOver = true;
+                    break;
                 case "dropped":
                     await streams.Error.WriteLineAsync($"distdb: the database \"{root.GetProperty("database").GetString()}\" was dropped.");
                     _isOver = true;

@@ -19,13 +19,7 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, BackupTool.TransferTimeout);
 
         // Find the master first instead of trying each node: repeating a completed restore would overwrite newer writes.
-        var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
-
-        // Prefer the address that has worked. Behind a published port, the master does not know it.
-        var master =
-            status.Node == status.Master ? cluster.Current
-            : status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address ? new Uri(address)
-            : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);
+        var master = await cluster.FindMasterAsync(cancellation);
         await using var file = File.OpenRead(path);
         try
         {

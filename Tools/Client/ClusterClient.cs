@@ -342,7 +342,63 @@ internal sealed class ClusterClient : IDisposable
         );
     }
 
+    /// <summary>Gets the state of a database's move, with all acknowledged steps.</summary>
+    /// <exception cref="NodeException">The node did not respond, or reaches no majority.</exception>
+    public Task<MoveAnswer> GetMoveAsync(Uri node, string database, CancellationToken cancellation) =>
+        GetAsync(node, MovePath(database), ApiJsonContext.Default.MoveAnswer, cancellation);
+
+    /// <summary>Performs a step of a move. A repetition of one that has succeeded fails with <c>conflict</c>.</summary>
+    /// <exception cref="NodeException">The request failed, or its outcome is unknown.</exception>
+    public Task<MoveStepAnswer> StepMoveAsync(Uri node, string database, MoveRequest request, CancellationToken cancellation) =>
+        PostAsync(
+            node,
+            MovePath(database),
+            JsonSerializer.SerializeToUtf8Bytes(request, ApiJsonContext.Default.MoveRequest),
+            answer => answer.Deserialize(ApiJsonContext.Default.MoveStepAnswer)!,
+            cancellation
+        );
+
+    /// <summary>Streams the copy of a fenced database.</summary>
+    /// <param name="take">Reads the body; called once.</param>
+    /// <exception cref="NodeException">The request failed, or the connection was lost.</exception>
+    internal Task<T> GetMoveCopyAsync<T>(
+        Uri node,
+        string database,
+        Guid id,
+        Func<HttpResponseMessage, Stream, CancellationToken, Task<T>> take,
+        CancellationToken cancellation
+    ) =>
+        SendAsync(
+            node,
+            new(HttpMethod.Get, new Uri(node, $"{MovePath(database)}/copy?id={id}")),
+            (response, stream, timeoutSource) => take(response, stream, timeoutSource.Token),
+            cancellation
+        );
+
+    /// <summary>Loads the copy of a database at the target's master. Never repeat it: a delayed request could outlive its move.</summary>
+    /// <param name="onProgress">Called with the number of bytes sent.</param>
+    /// <exception cref="NodeException">The request failed, or its outcome is unknown.</exception>
+    internal Task<ArrivalAnswer> PutMoveCopyAsync(
+        Uri node,
+        string database,
+        Stream file,
+        Action<long> onProgress,
+        CancellationToken cancellation
+    ) =>
+        SendAsync(
+            node,
+            new(HttpMethod.Put, new Uri(node, $"{MovePath(database)}/copy"))
+            {
+                Content = new UploadContent(file, onProgress),
+                Headers = { ExpectContinue = true },
+            },
+            answer => answer.Deserialize(ApiJsonContext.Default.ArrivalAnswer)!,
+            cancellation
+        );
+
     public void Dispose() => _http.Dispose();
+
+    private static string MovePath(string database) => "/moves/" + Uri.EscapeDataString(database);
 
     private Task<T> GetAsync<T>(Uri node, string path, JsonTypeInfo<T> type, CancellationToken cancellation) =>
         SendAsync(node, new(HttpMethod.Get, new Uri(node, path)), answer => answer.Deserialize(type)!, cancellation);

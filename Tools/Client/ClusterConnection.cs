@@ -129,6 +129,19 @@ internal sealed class ClusterConnection : IDisposable
         }
     }
 
+    /// <summary>Finds the master, for a request that must not be repeated.</summary>
+    /// <exception cref="NodeException">No node responded.</exception>
+    /// <exception cref="ToolException">The master's address is not known.</exception>
+    public async Task<Uri> FindMasterAsync(CancellationToken cancellation)
+    {
+        var status = await SendAsync(node => Client.GetClusterAsync(node, cancellation), cancellation);
+
+        // Prefer the address that has worked. Behind a published port, the master does not know it.
+        return status.Node == status.Master ? Current
+            : status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address ? new Uri(address)
+            : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);
+    }
+
     public void Dispose() => Client.Dispose();
 
     private static async Task<T> AskMasterAsync<T>(

@@ -96,7 +96,8 @@ internal sealed class ConnectionOptions
             IsTimeoutGiven = parsed.GetResult(_timeout) is { Implicit: false },
         };
 
-    private static Uri[] ParseUrls(ArgumentResult result, string text) =>
+    /// <summary>Parses addresses that are separated by commas; reports an error for each invalid one.</summary>
+    internal static Uri[] ParseUrls(ArgumentResult result, string text) =>
         [
             .. text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
                 .Select(url => ParseUrl(result, url))
@@ -115,7 +116,8 @@ internal sealed class ConnectionOptions
         return null;
     }
 
-    private static CertificateTrust? ReadTrust(string? file)
+    /// <summary>Reads the CAs in a file; null without one.</summary>
+    internal static CertificateTrust? ReadTrust(string? file)
     {
         try
         {
@@ -131,13 +133,12 @@ internal sealed class ConnectionOptions
     /// Reads the token from a file or the environment. There is no option for the token itself, because every user of the machine can see
     /// command lines (docs/adr/0011).
     /// </summary>
-    private static string? ReadToken(string? file)
+    internal static string? ReadToken(string? file, string variable = "DISTDB_TOKEN")
     {
-        const string Variable = "DISTDB_TOKEN";
         try
         {
             return file is { Length: > 0 } ? BearerToken.Parse(File.ReadAllText(file), file)
-                : Environment(Variable) is { } token ? BearerToken.Parse(token, Variable)
+                : Environment(variable) is { } token ? BearerToken.Parse(token, variable)
                 : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)

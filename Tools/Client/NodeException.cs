@@ -44,5 +44,5 @@ internal sealed class NodeProblemException(Uri node, HttpStatusCode status, stri
     /// <summary>Index, from 0, of the failed statement in a transaction; null if the whole request failed.</summary>
     public int? Statement { get; init; }
 
-    public override bool IsTransient => Code is "outcome_unknown" or "no_quorum" or "overloaded" or "not_ready" or "repairing";
+    public override bool IsTransient => Code is "outcome_unknown" or "no_quorum" or "overloaded" or "not_ready" or "repairing" or "moving";
 }

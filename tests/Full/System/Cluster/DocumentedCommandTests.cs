@@ -29,7 +29,7 @@ public sealed class DocumentedCommandTests : IDisposable
 
     private static readonly string[] _commandStarts = ["distdb ", "openssl rand -hex 32 >", TokenVariable];
 
-    /// <summary>Other tests start nodes and follow changes.</summary>
+    /// <summary>Other tests start nodes, follow changes and move databases.</summary>
     private static readonly string[] _testedElsewhere =
     [
         "distdb cluster ",
@@ -37,6 +37,7 @@ public sealed class DocumentedCommandTests : IDisposable
         "distdb node ",
         "distdb recover ",
         "distdb changes ",
+        "distdb move ",
     ];
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-documents-");

@@ -1,0 +1,209 @@
+using DistDb.Node.Api.Admin;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Backup;
+
+/// <summary>
+/// Moves a database to another cluster: fence, copy and compare, commit, activate, delete (ADR 48). It keeps no state of its own. Whatever
+/// an earlier run has left is undone if the source has not committed it, and completed otherwise. The methods return the source's state,
+/// and throw a <see cref="NodeException"/> or <see cref="ToolException"/> if they fail.
+/// </summary>
+/// <param name="source">The cluster that has the database.</param>
+/// <param name="to">How to reach the target.</param>
+/// <param name="notes">Shows the progress and warnings.</param>
+internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter notes)
+{
+    private string Name => source.Database;
+
+    /// <summary>Moves the database, unless it has moved to the target already.</summary>
+    /// <param name="address">The target's nodes for clients, separated by commas.</param>
+    public async Task<MoveAnswer> RunAsync(string address, CancellationToken cancellation)
+    {
+        // Before the target is contacted: writes must not go on waiting for one that is down.
+        await LiftFenceAsync(cancellation);
+        using var target = await MoveSide.OpenAsync(Name, to, cancellation);
+        var (here, there) = await SettleAsync(target, cancellation);
+        if (here.State == MoveAnswer.Moved && here.OtherCluster == there.Cluster)
+        {
+            return here;
+        }
+
+        var obstacle =
+            here.Cluster == there.Cluster ? "The source and the target are the same cluster"
+            : here.State == MoveAnswer.Moved ? $"The database \"{Name}\" has already moved to {here.Address}"
+            : here.State == MoveAnswer.Arriving ? $"The database \"{Name}\" is still being moved to the source"
+            : !here.Exists ? $"The database \"{Name}\" does not exist"
+            : there.Exists ? $"The target already has a database \"{Name}\""
+            : null;
+        return obstacle is null
+            ? await MoveAsync(target, new(MoveRequest.Fence, OtherCluster: there.Cluster, Address: address), cancellation)
+            : throw new ToolException($"{obstacle}. Nothing was moved.", ExitCode.Failure);
+    }
+
+    /// <summary>Undoes an interrupted move, or completes it if it is committed.</summary>
+    public async Task<MoveAnswer> CancelAsync(CancellationToken cancellation)
+    {
+        await LiftFenceAsync(cancellation);
+        using var target = await MoveSide.OpenAsync(Name, to, cancellation);
+        return (await SettleAsync(target, cancellation)).Source;
+    }
+
+    /// <summary>Removes the forwarding address of a completed move, so that the name is free again.</summary>
+    public async Task<MoveAnswer> ForgetAsync(CancellationToken cancellation)
+    {
+        if (await source.ReadAsync(cancellation) is { Id: { } id })
+        {
+            await source.StepAsync(new(MoveRequest.Forget, id), cancellation);
+        }
+
+        return await source.ReadAsync(cancellation);
+    }
+
+    private async Task<MoveAnswer> MoveAsync(MoveSide target, MoveRequest fence, CancellationToken cancellation)
+    {
+        var master = await target.FindMasterAsync(cancellation);
+        await using var file = CreateTemporaryFile();
+        Guid? id = null;
+        Exception? failure = null;
+        var fenceAttempts = 0;
+        try
+        {
+            id = (await source.StepAsync(fence, cancellation, () => fenceAttempts++)).Id;
+            var arrival = await TransferProgress.ShowAsync(notes, $"Moving {Name}", async progress =>
+            {
+                await source.DownloadAsync(id.Value, file, (received, total) => progress(received / 2, total), cancellation);
+                return await target.UploadAsync(master, file, sent => progress((file.Length + sent) / 2, file.Length), cancellation);
+            });
+            await source.StepAsync(new(MoveRequest.Commit, id, Tokens: arrival.Tokens), cancellation);
+            foreach (var warning in arrival.Warnings)
+            {
+                await notes.WriteLineAsync($"Warning: {warning}");
+            }
+        }
+        catch (Exception e) when (e is NodeException or ToolException or OperationCanceledException)
+        {
+            // A fence that was refused at once belongs to another run. After any other failure, the source decides what has happened.
+            if (id is null && fenceAttempts == 1 && e is NodeProblemException { IsTransient: false })
+            {
+                throw;
+            }
+
+            failure = e;
+        }
+
+        // Not even Ctrl-C cancels the rest, because the database accepts no writes until it is done.
+        var reason =
+            failure is null ? ""
+            : failure is OperationCanceledException ? "Interrupted. "
+            : $"{failure.Message.TrimEnd('.')}. ";
+        var isUndone = false;
+        try
+        {
+            if (failure is not null)
+            {
+                await source.TryStepAsync(MoveRequest.Cancel, id ?? await FindFenceAsync(fence), CancellationToken.None);
+                isUndone = (await source.ReadAsync(CancellationToken.None)).State != MoveAnswer.Moved;
+            }
+
+            var (here, _) = await SettleAsync(target, CancellationToken.None);
+            return here.State == MoveAnswer.Moved && here.OtherCluster == fence.OtherCluster
+                ? here
+                : throw new ToolException(
+                    $"{reason}The move of \"{Name}\" was undone{(here.State is null ? "" : $"; another run moves it to {here.Address}")}.",
+                    ExitCode.Failure
+                );
+        }
+        catch (NodeException e)
+        {
+            throw new ToolException(
+                isUndone
+                    ? $"{reason}The move of \"{Name}\" was undone. The target may still have a copy, which the next run removes."
+                    : $"{reason}{e.Message.TrimEnd('.')}. The move of \"{Name}\" is unfinished, and its clients may have to wait; run the "
+                        + "command again.",
+                ExitCode.Failure
+            );
+        }
+    }
+
+    /// <summary>The id of a fence whose response was lost; an unused id if there is none.</summary>
+    private async Task<Guid> FindFenceAsync(MoveRequest fence) =>
+        await source.ReadAsync(CancellationToken.None) is { State: MoveAnswer.Leaving, Id: { } id } state
+        && state.OtherCluster == fence.OtherCluster
+            ? id
+            : Guid.Empty;
+
+    /// <summary>Cancels a move that is not committed. If its run is still alive, that fails at its next step.</summary>
+    private async Task LiftFenceAsync(CancellationToken cancellation)
+    {
+        if (await source.ReadAsync(cancellation) is { State: MoveAnswer.Leaving } state)
+        {
+            await source.TryStepAsync(MoveRequest.Cancel, state.Id, cancellation);
+            await notes.WriteLineAsync($"distdb: cancelled an unfinished move of {Name} to {state.Address}.");
+        }
+    }
+
+    /// <summary>Completes a committed move to the target, or deletes a copy there that can never be committed.</summary>
+    /// <returns>The states after that.</returns>
+    private async Task<(MoveAnswer Source, MoveAnswer Target)> SettleAsync(MoveSide target, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            // The target is read first. A copy that it has was fenced before, so a source without that move has given it up for ever.
+            var there = await target.ReadAsync(cancellation);
+            var here = await source.ReadAsync(cancellation);
+            if (there.State == MoveAnswer.Arriving && there.Id == here.Id && here.State == MoveAnswer.Moved)
+            {
+                await target.TryStepAsync(MoveRequest.Activate, there.Id, cancellation);
+            }
+            else if (there.State == MoveAnswer.Arriving && there.Id != here.Id && there.OtherCluster == here.Cluster)
+            {
+                await target.TryStepAsync(MoveRequest.Delete, there.Id, cancellation);
+            }
+            else if (here is { State: MoveAnswer.Moved, Exists: true } && here.OtherCluster == there.Cluster)
+            {
+                await DeleteAtSourceAsync(target, here.Id, cancellation);
+            }
+            else
+            {
+                return (here, there);
+            }
+        }
+    }
+
+    /// <summary>Deletes the source's file of a committed move, if the target has taken over.</summary>
+    private async Task DeleteAtSourceAsync(MoveSide target, Guid? id, CancellationToken cancellation)
+    {
+        // Read again, because the copy of a concurrent run may have arrived just before the source was read.
+        var there = await target.ReadAsync(cancellation);
+        if (there is { Exists: false, State: null })
+        {
+            throw new ToolException(
+                $"The move of \"{Name}\" is committed, but the target no longer has the database. The source keeps its file, which "
+                    + $"'distdb backup' of all databases contains. To delete it, send the step \"delete\" with the id {id} to "
+                    + $"POST /moves/{Name}.",
+                ExitCode.Failure
+            );
+        }
+
+        if (there.State != MoveAnswer.Arriving || there.Id != id)
+        {
+            await source.TryStepAsync(MoveRequest.Delete, id, cancellation);
+        }
+    }
+
+    /// <summary>Creates a file without a name, so that not even a killed process leaves the data behind.</summary>
+    private static FileStream CreateTemporaryFile()
+    {
+        try
+        {
+            var path = Path.GetTempFileName();
+            var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.Delete, bufferSize: 0);
+            File.Delete(path);
+            return file;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new ToolException($"A temporary file cannot be created: {e.Message} Nothing was moved.", ExitCode.Failure);
+        }
+    }
+}

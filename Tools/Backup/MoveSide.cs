@@ -1,0 +1,83 @@
+using DistDb.Node.Api.Admin;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Backup;
+
+/// <summary>The source or the target of a <see cref="Move"/>. Each method throws a <see cref="NodeException"/> if it fails.</summary>
+internal sealed class MoveSide : IDisposable
+{
+    private readonly ConnectionSettings _settings;
+    private readonly ClusterConnection _cluster;
+
+    // Only the copy may take long. Other requests must soon go on to the next node, because writes wait for them.
+    private readonly ClusterClient _transfers;
+
+    private MoveSide(string database, ConnectionSettings settings, ClusterConnection cluster) =>
+        (Database, _settings, _cluster, _transfers) = (database, settings, cluster, settings.Connect(BackupTool.TransferTimeout));
+
+    /// <summary>The database that moves.</summary>
+    public string Database { get; }
+
+    /// <summary>Connects to a cluster.</summary>
+    public static async Task<MoveSide> OpenAsync(string database, ConnectionSettings settings, CancellationToken cancellation) =>
+        new(database, settings, await ClusterConnection.OpenAsync(settings, cancellation));
+
+    /// <summary>Reads the state, with all steps that were acknowledged before this call.</summary>
+    public Task<MoveAnswer> ReadAsync(CancellationToken cancellation) =>
+        _cluster.SendAsync(node => _cluster.Client.GetMoveAsync(node, Database, cancellation), cancellation, _settings.Timeout);
+
+    /// <summary>Performs a step. It fails with <c>conflict</c> if the state does not allow it, also after its own first attempt.</summary>
+    /// <param name="onAttempt">Called before each attempt.</param>
+    public Task<MoveStepAnswer> StepAsync(MoveRequest request, CancellationToken cancellation, Action? onAttempt = null) =>
+        _cluster.SendAsync(
+            node =>
+            {
+                onAttempt?.Invoke();
+                return _cluster.Client.StepMoveAsync(node, Database, request, cancellation);
+            },
+            cancellation,
+            _settings.Timeout
+        );
+
+    /// <summary>Performs a step, unless an earlier attempt or another run has changed the state. The caller reads that again.</summary>
+    public async Task TryStepAsync(string step, Guid? id, CancellationToken cancellation)
+    {
+        try
+        {
+            await StepAsync(new(step, id), cancellation);
+        }
+        catch (NodeProblemException e) when (e.Code == "conflict")
+        {
+            // The move with this id is no longer in the state that the step ends.
+        }
+    }
+
+    /// <inheritdoc cref="ClusterConnection.FindMasterAsync"/>
+    public Task<Uri> FindMasterAsync(CancellationToken cancellation) => _cluster.FindMasterAsync(cancellation);
+
+    /// <summary>Writes the copy of the fenced database to a file.</summary>
+    public Task DownloadAsync(Guid id, Stream file, Action<long, long?> onProgress, CancellationToken cancellation)
+    {
+        return _cluster.SendAsync(
+            node => _transfers.GetMoveCopyAsync(node, Database, id, TakeAsync, cancellation),
+            cancellation,
+            _settings.Timeout
+        );
+
+        Task<long> TakeAsync(HttpResponseMessage response, Stream body, CancellationToken limit)
+        {
+            file.SetLength(0);
+            return Download.CopyAsync(response, body, file, onProgress, limit);
+        }
+    }
+
+    /// <inheritdoc cref="ClusterClient.PutMoveCopyAsync"/>
+    public Task<ArrivalAnswer> UploadAsync(Uri master, Stream file, Action<long> onProgress, CancellationToken cancellation) =>
+        _transfers.PutMoveCopyAsync(master, Database, file, onProgress, cancellation);
+
+    public void Dispose()
+    {
+        _transfers.Dispose();
+        _cluster.Dispose();
+    }
+}

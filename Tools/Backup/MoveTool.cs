@@ -1,0 +1,97 @@
+using System.CommandLine;
+using DistDb.Node.Api;
+using DistDb.Node.Api.Admin;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Backup;
+
+/// <summary><c>distdb move</c>: moves a database to another cluster.</summary>
+internal static class MoveTool
+{
+    private const string TokenVariable = "DISTDB_TO_TOKEN";
+
+    public static Command Create()
+    {
+        var database = new Argument<string>("database") { Description = "The database to move" };
+        var to = Addresses("--to", "Address of a node of the target, or several separated by commas");
+        var address = Addresses("--address", "The target's nodes as clients reach them, separated by commas [default: --to]");
+        var tokenFile = new Option<string?>("--to-token-file")
+        {
+            Description = $"File with an admin token of the target [or the token itself in {TokenVariable}; default: the source's]",
+            HelpName = "file",
+        };
+        var ca = new Option<string?>("--to-ca") { Description = "PEM file with the target's CAs [default: --ca]", HelpName = "file" };
+        var cancel = new Option<bool>("--cancel")
+        {
+            Description = "Undo an interrupted move instead of repeating it. One that is already committed is completed",
+        };
+        var forget = new Option<bool>("--forget")
+        {
+            Description = "Remove the forwarding address and the tokens that a completed move has left in the source",
+        };
+        var connection = new ConnectionOptions();
+        var command = new Command(
+            "move",
+            """
+            Move a database to another cluster
+
+            Its writes wait during the copy. If the command is interrupted, they wait until you run it again.
+
+            Example:
+              distdb move shop_7 --url http://10.0.0.1:8080 --to http://10.0.1.1:8080,http://10.0.1.2:8080
+            """
+        )
+        {
+            database,
+            to,
+            address,
+            tokenFile,
+            ca,
+            cancel,
+            forget,
+        };
+        connection.AddTo(command);
+        command.SetTool(
+            async (parsed, cancellation) =>
+            {
+                var (settings, console, targets) = (connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(to) ?? []);
+                if (parsed.GetValue(forget) ? targets is not [] || parsed.GetValue(cancel) : targets is [])
+                {
+                    throw new ToolException("Use either --to, with or without --cancel, or --forget.", ExitCode.WrongUsage);
+                }
+
+                var target = settings with
+                {
+                    Urls = targets,
+                    Token = ConnectionOptions.ReadToken(parsed.GetValue(tokenFile), TokenVariable) ?? settings.Token,
+                    Trust = ConnectionOptions.ReadTrust(parsed.GetValue(ca)) ?? settings.Trust,
+                };
+                using var source = await MoveSide.OpenAsync(parsed.GetValue(database)!, settings, cancellation);
+                var move = new Move(source, target, console.Error);
+                var forwarding = string.Join<Uri>(',', parsed.GetValue(address) is [_, ..] given ? given : targets);
+                var state = await (
+                    parsed.GetValue(forget) ? move.ForgetAsync(cancellation)
+                    : parsed.GetValue(cancel) ? move.CancelAsync(cancellation)
+                    : move.RunAsync(forwarding, cancellation)
+                );
+                await console.Output.WriteLineAsync(
+                    settings.Json ? ToolJson.Write(state, ApiJsonContext.Default.MoveAnswer)
+                    : state.State == MoveAnswer.Moved ? $"{state.Database} has moved to {state.Address}."
+                    : state.Exists ? $"{state.Database} stays in this cluster."
+                    : $"This cluster has neither {state.Database} nor an address for it."
+                );
+                return ExitCode.Success;
+            }
+        );
+        return command;
+    }
+
+    private static Option<Uri[]> Addresses(string name, string description) =>
+        new(name)
+        {
+            Description = description,
+            HelpName = "url",
+            Arity = ArgumentArity.ExactlyOne,
+            CustomParser = result => ConnectionOptions.ParseUrls(result, result.Tokens[0].Value),
+        };
+}
