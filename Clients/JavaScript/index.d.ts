@@ -1,6 +1,11 @@
 export interface FailoverOptions {
   /** The addresses of the nodes, such as `http://a:8080`. Requests begin at the first, so name the master first. */
   servers: string[];
+  /**
+   * The addresses of the nodes of other clusters. If a database has moved to one of them (`distdb move`), its requests and their token are
+   * sent there. Default: none, so that they fail with the code `moved`.
+   */
+  trustedServers?: string[];
   /** How long a request is repeated, in milliseconds. Default: 30,000. */
   timeoutMs?: number;
   /** How long one node may take, in milliseconds. Keep it above the nodes' `--timeout`. Default: 15,000. */

@@ -2,7 +2,7 @@
 // sent to any node again, and nothing is applied twice. index.d.ts describes the options.
 
 /** Errors after which another node, or a later attempt, may succeed. */
-const transientCodes = new Set(['no_quorum', 'not_ready', 'overloaded', 'repairing', 'outcome_unknown']);
+const transientCodes = new Set(['no_quorum', 'not_ready', 'overloaded', 'repairing', 'moving', 'outcome_unknown']);
 
 /** Network errors that occur before anything is sent. */
 const unsentCodes = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT']);
@@ -22,14 +22,19 @@ export class FailoverError extends Error {
   }
 }
 
-export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15_000, extendedCodes = false, fetch = globalThis.fetch }) {
-  const origins = [...(servers ?? [])].map(server => new URL(server).origin);
-  if (new Set(origins.map(origin => origin.split(':')[0])).size !== 1 || !origins[0].startsWith('http')) {
-    // With both schemes, a failover could send the token without TLS.
-    throw new TypeError('"servers" must be a list of addresses such as http://localhost:8080, either all with http or all with https.');
-  }
+export function createFetch({
+  servers,
+  trustedServers = [],
+  timeoutMs = 30_000,
+  attemptTimeoutMs = 15_000,
+  extendedCodes = false,
+  fetch = globalThis.fetch,
+}) {
+  const home = { origins: readOrigins('servers', servers ?? []), current: 0 };
+  const trusted = trustedServers.length === 0 ? [] : readOrigins('trustedServers', trustedServers);
 
-  let current = 0;
+  // The clusters that databases have moved to.
+  const forwarded = new Map();
   return async (input, init) => {
     // Some versions of the client pass the Request of another library, so only its common members are used.
     const request = typeof input === 'string' || input instanceof URL ? new Request(input, init) : input;
@@ -37,15 +42,36 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
     const body = request.method === 'POST' ? await request.text() : undefined;
     const headers = new Headers([...request.headers]);
     headers.set('idempotency-key', crypto.randomUUID());
-    const [first, deadline] = [current, performance.now() + timeoutMs];
+    const database = /^\/db\/([^/]+)/.exec(pathname)?.[1].toLowerCase();
+    const deadline = performance.now() + timeoutMs;
+    let cluster = forwarded.get(database) ?? home;
+    let [first, moveCount] = [cluster.current, 0];
 
     // Whether an earlier attempt may have written; and whether it may also have committed a transaction that the next one repeats.
     let [mayBeApplied, isInDoubt] = [false, false];
     for (let attempt = 0; ; attempt++) {
+      const { origins } = cluster;
       const place = (first + attempt) % origins.length;
       const signal = AbortSignal.any([AbortSignal.timeout(attemptTimeoutMs), ...(request.signal ? [request.signal] : [])]);
       const answer = await send(fetch, origins[place] + pathname + search, { method: request.method, headers, body, signal });
       request.signal?.throwIfAborted();
+      const target = findTarget(answer, home, trusted);
+      if (target) {
+        forwarded.set(database, target);
+      }
+
+      // The keys of writes have moved with the database, so the request can be repeated there. An open transaction has not moved.
+      if (target && !JSON.parse(body).baton && (moveCount === 0 || performance.now() + pauseMs < deadline)) {
+        if (moveCount++ > 0) {
+          // Two clusters name each other while a node is behind.
+          await new Promise(resolve => setTimeout(resolve, pauseMs));
+        }
+
+        isInDoubt ||= hasBegun(answer, body);
+        [cluster, first, attempt] = [target, target.current, -1];
+        continue;
+      }
+
       const failure = answer.failure ?? answer.errors.find(error => isWorthRepeating(error, answer.response, body));
       if (failure === undefined) {
         // After a failover, the client may be at a follower although the master is back. A transaction stays open there, so its
@@ -57,7 +83,7 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
           continue;
         }
 
-        current = needsMaster ? (place + 1) % origins.length : place;
+        cluster.current = needsMaster ? (place + 1) % origins.length : place;
 
         // An earlier attempt can be the cause of an error, such as a duplicate key. The node checks that only for a baton's transaction.
         const suspect = isInDoubt && answer.errors.find(error => error.code !== 'STREAM_LOST' || !JSON.parse(body).baton);
@@ -81,6 +107,27 @@ export function createFetch({ servers, timeoutMs = 30_000, attemptTimeoutMs = 15
       }
     }
   };
+}
+
+function readOrigins(option, servers) {
+  const origins = [...servers].map(server => new URL(server).origin);
+  if (new Set(origins.map(origin => origin.split(':')[0])).size !== 1 || !origins[0].startsWith('http')) {
+    // With both schemes, a failover could send the token without TLS.
+    throw new TypeError(`"${option}" must be a list of addresses such as http://localhost:8080, either all with http or all with https.`);
+  }
+
+  return origins;
+}
+
+/** The cluster that an answer names as the new one of its database, with only its trusted nodes; undefined if there is none. */
+function findTarget(answer, home, trusted) {
+  const named = answer.errors?.find(error => error.code === 'moved')?.address?.split(',') ?? [];
+  if (trusted.length > 0 && named.some(origin => home.origins.includes(origin))) {
+    return home;
+  }
+
+  const origins = named.filter(origin => trusted.includes(origin));
+  return origins.length > 0 ? { origins, current: 0 } : undefined;
 }
 
 /** Makes one attempt. Returns the response with its text and errors; or a failure if no node has answered, such as that of a proxy. */

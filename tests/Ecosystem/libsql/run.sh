@@ -22,3 +22,4 @@ trap 'rm -rf "$data"' EXIT
 ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
   sh -c "node clients.mjs && node failover.mjs && node vectors.mjs '$data' && node migrations.mjs '$data'"
 node restarts.mjs "$data"
+node move.mjs "$data"
