@@ -19,6 +19,7 @@ public sealed class SimulationTests
             "progress with a bare majority",
             "restore: Done",
             "copy: Done",
+            "move",
             "revocation",
             "offline write",
             "late copy of a numbered write: Conflict",
