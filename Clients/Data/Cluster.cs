@@ -162,7 +162,8 @@ internal sealed class Cluster
     /// <param name="call">The call.</param>
     /// <param name="timeout">Time limit for all attempts.</param>
     /// <param name="cancellation">Cancels the call; its outcome is then unknown.</param>
-    /// <param name="streams">Whether to return at the first rows of a query. A failure after them cannot be hidden by another attempt.</param>
+    /// <param name="streams">Whether to return at the first rows of a query. A failure after them cannot be hidden by another
+    /// attempt.</param>
     /// <param name="waitsForTurn">See <see cref="ServerRequest.WaitsForTurn"/>.</param>
     /// <param name="mayBeDone">See <see cref="ServerRequest.MayBeDone"/>.</param>
     /// <exception cref="DistDbException">The call was rejected, or no node responded.</exception>

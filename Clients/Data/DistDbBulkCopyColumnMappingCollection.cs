@@ -44,7 +44,8 @@ public sealed class DistDbBulkCopyColumnMappingCollection : Collection<DistDbBul
         return (uint)position < source.Length
             ? position
             : throw new InvalidOperationException(
-                $"The source has no column \"{mapping.SourceColumn ?? $"{position}"}\"; it has {string.Join(", ", source)}. Nothing was sent."
+                $"The source has no column \"{mapping.SourceColumn ?? $"{position}"}\"; it has {string.Join(", ", source)}. "
+                    + "Nothing was sent."
             );
     }
 }

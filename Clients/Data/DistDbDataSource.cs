@@ -17,7 +17,8 @@ public sealed class DistDbDataSource : DbDataSource
 
     /// <summary>Creates a data source that opens its own sockets with a handler, for example through a proxy.</summary>
     /// <param name="connectionString">See <see cref="DistDbConnectionStringBuilder"/>.</param>
-    /// <param name="handler">Sends the requests that open WebSockets, like a <see cref="SocketsHttpHandler"/>. The caller disposes it.</param>
+    /// <param name="handler">Sends the requests that open WebSockets, like a <see cref="SocketsHttpHandler"/>. The caller disposes
+    /// it.</param>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
     public DistDbDataSource(string connectionString, HttpMessageHandler handler)
         : this(connectionString, Cluster.Of(ParsedConnectionString.Of(connectionString), handler)) { }

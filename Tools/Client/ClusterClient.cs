@@ -243,7 +243,8 @@ internal sealed class ClusterClient : IDisposable
         for (string? after = ""; after is not null; )
         {
             var path =
-                $"/databases?names={Uri.EscapeDataString(names)}&details={(hasDetails ? "true" : "false")}&after={Uri.EscapeDataString(after)}";
+                $"/databases?names={Uri.EscapeDataString(names)}&details={(hasDetails ? "true" : "false")}"
+                + $"&after={Uri.EscapeDataString(after)}";
             var page = await GetAsync(node, path, ApiJsonContext.Default.DatabasesAnswer, cancellation);
             all.AddRange(page.Databases);
             after = page.Next;

@@ -35,7 +35,9 @@ internal static class CallCodec
         }
     }
 
-    /// <summary>Reads only the <see cref="Call.ItemCount"/> of a call, so that a node can reserve memory before it reads the rest.</summary>
+    /// <summary>
+    /// Reads only the <see cref="Call.ItemCount"/> of a call, so that a node can reserve memory before it reads the rest.
+    /// </summary>
     public static long ItemCountOf(ReadOnlySpan<byte> message) =>
         new WireReader(message).ReadSigned() is >= 0 and var count && count <= message.Length ? count : throw Malformed("item count");
 

@@ -67,7 +67,9 @@ internal readonly ref struct Frame(FrameKind kind, uint call, ReadOnlySpan<byte>
 
     public const int HeaderBytes = 7;
 
-    /// <summary>Small enough that a large value does not delay other calls on a slow link, and that connections need little memory.</summary>
+    /// <summary>
+    /// Small enough that a large value does not delay other calls on a slow link, and that connections need little memory.
+    /// </summary>
     public const int PayloadBytesMax = 32 << 10;
 
     /// <summary>The bytes of rows that a node sends without credit. At a round trip of 10 ms, this allows 100 MB a second.</summary>

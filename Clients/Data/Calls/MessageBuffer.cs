@@ -9,7 +9,9 @@ internal sealed class MessageBuffer(int length) : IDisposable
     /// <summary>The pool would keep larger arrays, which are rare, and round their size up to a power of two.</summary>
     private const int PooledBytesMax = 1 << 20;
 
-    /// <summary>The buffer grows with what arrives. Otherwise a few bytes that announce a message would make a node allocate megabytes.</summary>
+    /// <summary>
+    /// The buffer grows with what arrives. Otherwise a few bytes that announce a message would make a node allocate megabytes.
+    /// </summary>
     private const int GrowthFactor = 8;
 
     private byte[] _bytes = [];

@@ -85,7 +85,9 @@ internal sealed class NodeHttp(HttpClient http, string? token)
         response.Headers.TryGetValues("Sec-WebSocket-Accept", out var values)
         && values.First() == Convert.ToBase64String(SHA1.HashData(Encoding.ASCII.GetBytes($"{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11")));
 
-    /// <summary>HttpClient throws a bare <see cref="SocketException"/> if the server closes a connection right after accepting it.</summary>
+    /// <summary>
+    /// HttpClient throws a bare <see cref="SocketException"/> if the server closes a connection right after accepting it.
+    /// </summary>
     private static bool IsLoss(Exception e) => e is HttpRequestException or IOException or SocketException or OperationCanceledException;
 
     private static string Reason(Exception e) =>

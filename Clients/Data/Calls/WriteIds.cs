@@ -33,7 +33,8 @@ internal sealed class WriteIds(TimeProvider time)
 
     /// <summary>
     /// Lets later writes use the session of a write that has ended. Not after an unknown outcome: the next write would replace the stored
-    /// result, for which the application may still ask with <see cref="DistDbException.WriteId"/>. Not either if another client has used it.
+    /// result, for which the application may still ask with <see cref="DistDbException.WriteId"/>. Not either if another client has used
+    /// it.
     /// </summary>
     /// <param name="id">The write's id.</param>
     /// <param name="failure">Its error; null if it has succeeded.</param>

@@ -73,8 +73,8 @@ internal sealed class CallEndpoint(
         {
             throw new RequestRejectedException(
                 FailureCode.BadRequest,
-                $"{Frame.Path} accepts only WebSockets with the subprotocol {Frame.Protocol}, and this request is none. Nothing was done. If "
-                    + "it has passed a proxy, let the proxy forward the headers Upgrade and Connection."
+                $"{Frame.Path} accepts only WebSockets with the subprotocol {Frame.Protocol}, and this request is none. Nothing was done. "
+                    + "If it has passed a proxy, let the proxy forward the headers Upgrade and Connection."
             );
         }
 

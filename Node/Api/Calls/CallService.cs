@@ -15,7 +15,9 @@ using StatementResult = DistDb.Node.Commands.StatementResult;
 
 namespace DistDb.Node.Api.Calls;
 
-/// <summary>Executes the provider's calls, from a connection or from the application that contains this node (ADR 47). Thread safe.</summary>
+/// <summary>
+/// Executes the provider's calls, from a connection or from the application that contains this node (ADR 47). Thread safe.
+/// </summary>
 internal sealed partial class CallService(
     ClusterNode node,
     QueryService queries,
@@ -109,7 +111,9 @@ internal sealed partial class CallService(
     private static ClientResult[] ResultsOf(IReadOnlyList<StatementResult> results) =>
         [.. results.Select(result => ResultOf(result.RowsAffected, result.Rows))];
 
-    /// <summary>The outbox keeps the results of a tentative write, and an application in this process may modify the blobs that it gets.</summary>
+    /// <summary>
+    /// The outbox keeps the results of a tentative write, and an application in this process may modify the blobs that it gets.
+    /// </summary>
     private static StatementResult[] CopyOf(IReadOnlyList<StatementResult> results)
     {
         var writer = new WireWriter();

@@ -2,7 +2,9 @@ using DistDb.Data.Calls;
 
 namespace DistDb.Node.Api.Calls;
 
-/// <summary>Carries the results of one call to its client: in frames, or directly within the process. Used by one thread at a time.</summary>
+/// <summary>
+/// Carries the results of one call to its client: in frames, or directly within the process. Used by one thread at a time.
+/// </summary>
 internal interface ICallOutput
 {
     /// <summary>Sends the answer, as fast as the client's connection takes it.</summary>

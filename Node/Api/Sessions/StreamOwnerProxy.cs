@@ -19,7 +19,9 @@ namespace DistDb.Node.Api.Sessions;
 /// <param name="tls">Provides the trusted certificates.</param>
 internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDisposable
 {
-    /// <summary>The answer to a forwarded call arrives before its memory is reserved. Most are those of schema changes, without rows.</summary>
+    /// <summary>
+    /// The answer to a forwarded call arrives before its memory is reserved. Most are those of schema changes, without rows.
+    /// </summary>
     private const int AnswerBytesMax = 1 << 20;
 
     /// <summary>Request headers to send to the owner.</summary>

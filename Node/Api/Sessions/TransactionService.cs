@@ -84,7 +84,8 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
         ?? throw new RequestRejectedException(FailureCode.NoSuchTransaction, "The transaction id is invalid. Nothing was done.");
 
     /// <summary>
-    /// Names this node in a request that it forwards: the transaction's id, signed with this node instead of the owner. Clients never get it.
+    /// Names this node in a request that it forwards: the transaction's id, signed with this node instead of the owner. Clients never get
+    /// it.
     /// </summary>
     public string ViaFor(StreamId transaction) => seal.Write(transaction with { Node = node.Id });
 

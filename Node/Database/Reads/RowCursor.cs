@@ -14,7 +14,9 @@ internal sealed class RowCursor : IDisposable
     /// <summary>Bytes of rows in a batch: large enough that the overhead per batch does not matter.</summary>
     private const int BatchBytes = 64 * 1024;
 
-    /// <summary>Packed rows have about a quarter of the bytes that they count for. The query's first rows have reserved this much.</summary>
+    /// <summary>
+    /// Packed rows have about a quarter of the bytes that they count for. The query's first rows have reserved this much.
+    /// </summary>
     private const int PackedBatchBytes = 4 * BatchBytes;
 
     private readonly DatabaseReader _reader;

@@ -376,7 +376,7 @@ internal sealed class FakeNode : IAsyncDisposable
         context.Response.StatusCode = problem.Status;
         context.Response.ContentType = "application/problem+json";
         return context.Response.WriteAsync(
-            $$"""{"type":"urn:x","title":"t","status":{{problem.Status}},"code":"{{problem.Code}}","detail":"detail of {{problem.Code}}."}"""
+            $$"""{"type":"u:x","title":"t","status":{{problem.Status}},"code":"{{problem.Code}}","detail":"detail of {{problem.Code}}."}"""
         );
     }
 }

@@ -52,7 +52,8 @@ internal sealed class ProviderClients(SoakContext context)
             _outcomes.Where(o => !o.Value && counts.ContainsKey(o.Key)).Select(o => o.Key)
         );
         context.Arena.Log(
-            $"{counts.Count} writes of the provider were applied; {_outcomes.Count(o => !o.Value)} have failed, {_unknownCount} with an unknown outcome"
+            $"{counts.Count} writes of the provider were applied; {_outcomes.Count(o => !o.Value)} have failed, "
+                + $"{_unknownCount} with an unknown outcome"
         );
     }
 
