@@ -45,7 +45,10 @@ internal sealed class Execution
         var cluster = (connection ?? throw new InvalidOperationException("The command has no connection.")).Cluster;
         connection.Transaction?.Open();
         return connection.Transaction == transaction
-            ? new(connection, statements, DistDbConnection.ToTimeout(seconds)) { Route = new(cluster, connection.Database) }
+            ? new(connection, statements, DistDbConnection.ToTimeout(seconds))
+            {
+                Route = new(cluster, connection.Database, follows: !connection.IsOffline),
+            }
             : throw new InvalidOperationException(
                 transaction is null ? "The connection has an open transaction. Assign it to the command's Transaction."
                 : transaction.Connection is null ? "The command's transaction has ended."

@@ -6,13 +6,14 @@ namespace DistDb.Data;
 /// <summary>Sends the calls of one command or transaction to the cluster that has its database, also after a move (ADR 48).</summary>
 /// <param name="home">The cluster of the connection string.</param>
 /// <param name="database">The database.</param>
-internal sealed class Route(Cluster home, string database)
+/// <param name="follows">False for a connection with offline writes, which must not overtake those that wait in its node's outbox.</param>
+internal sealed class Route(Cluster home, string database, bool follows)
 {
     /// <summary>The database.</summary>
     public string Database => database;
 
     /// <summary>The cluster that gets the next call, or has answered the last one. Log indexes are valid only there.</summary>
-    public Cluster Cluster { get; private set; } = home.Forwarding?.Find(database) ?? home;
+    public Cluster Cluster { get; private set; } = (follows ? home.Forwarding?.Find(database) : null) ?? home;
 
     /// <summary>Whether a call was sent on to another cluster.</summary>
     public bool HasFollowed { get; private set; }
@@ -28,10 +29,7 @@ internal sealed class Route(Cluster home, string database)
         bool streams = false,
         bool waitsForTurn = false
     ) =>
-        // An offline write must not overtake those that wait in this node's outbox.
-        home.Forwarding
-            is null
-        || call.Has(CallOptions.Offline)
+        home.Forwarding is null || !follows
             ? Cluster.SendAsync(call, timeout, cancellation, streams, waitsForTurn)
             : FollowAsync(home.Forwarding, call, timeout, streams, waitsForTurn, cancellation);
 
@@ -89,6 +87,12 @@ internal sealed class Route(Cluster home, string database)
 
                 (Cluster, HasFollowed, mayBeDone) = (next, true, e.Outcome == DistDbOutcome.Unknown);
                 await Task.Delay(pause, cancellation).ConfigureAwait(false);
+            }
+            catch (DistDbException e) when (e.Code is "unauthorized" or "no_such_database" or DistDbException.Unreachable)
+            {
+                // The database may have moved back while it was not used, and this cluster may have forgotten it, or be gone.
+                forwarding.Forget(database);
+                throw;
             }
         }
 

@@ -137,7 +137,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         }
 
         wanted = wanted with { IsStrong = connection.Consistency == DistDbConsistency.Strong, Duration = TransactionDuration };
-        _transaction = new(this, new(cluster, connection.Database), wanted);
+        _transaction = new(this, new(cluster, connection.Database, follows: !connection.IsOffline), wanted);
     }
 
     private async Task SendCommitAsync(TimeSpan timeout, CancellationToken cancellation)

@@ -72,6 +72,15 @@ export function createFetch({
         continue;
       }
 
+      if (cluster !== home && answer.response?.status === 401) {
+        // A node that is behind does not know the database's token yet. If none knows it, the database may have moved back.
+        if (attempt + 1 < origins.length) {
+          continue;
+        }
+
+        forwarded.delete(database);
+      }
+
       const failure = answer.failure ?? answer.errors.find(error => isWorthRepeating(error, answer.response, body));
       if (failure === undefined) {
         // After a failover, the client may be at a follower although the master is back. A transaction stays open there, so its
@@ -99,6 +108,7 @@ export function createFetch({
       isInDoubt ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown' || hasBegun(answer, body);
       const hasTriedAll = (attempt + 1) % origins.length === 0;
       if (hasTriedAll && performance.now() + pauseMs >= deadline) {
+        forwarded.delete(database);
         throw new FailoverError(isInDoubt || mayBeApplied, failure);
       }
 

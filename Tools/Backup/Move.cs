@@ -101,7 +101,12 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
         {
             if (failure is not null)
             {
-                await source.TryStepAsync(MoveRequest.Cancel, id ?? await FindFenceAsync(fence), CancellationToken.None);
+                // A fence without a response may not be committed yet. The first cancel waits behind it, so the second one finds it.
+                for (var attempts = id is null ? 2 : 1; attempts > 0; attempts--)
+                {
+                    await source.TryStepAsync(MoveRequest.Cancel, id ?? await FindFenceAsync(fence), CancellationToken.None);
+                }
+
                 isUndone = (await source.ReadAsync(CancellationToken.None)).State != MoveAnswer.Moved;
             }
 
@@ -109,7 +114,12 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
             return here.State == MoveAnswer.Moved && here.OtherCluster == fence.OtherCluster
                 ? here
                 : throw new ToolException(
-                    $"{reason}The move of \"{Name}\" was undone{(here.State is null ? "" : $"; another run moves it to {here.Address}")}.",
+                    $"{reason}The move of \"{Name}\" was undone."
+                        + (
+                            here.State is null
+                                ? ""
+                                : $" It is being moved to {here.Address}; if no other run is active, run the command again."
+                        ),
                     ExitCode.Failure
                 );
         }

@@ -163,6 +163,12 @@ internal sealed class QueryService(ClusterNode node, ReadService reads, WriteSer
 
         if (request.IsQueued)
         {
+            // The leader rejects it too, but a client that does not wait would never learn that all its writes are dropped.
+            if (write.Operation is null && node.Authority.CheckMove(write.Database, passesFence: false) is { } moving)
+            {
+                return Fail(moving);
+            }
+
             // Its client is answered now, so it belongs to the database that has the name now.
             var creation = node.Authority.CreationOf(write.Target ?? DatabaseName.Main.Value);
             var pending = writes.QueueAsync(write with { AsOf = creation }, timeout);

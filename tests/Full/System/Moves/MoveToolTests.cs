@@ -178,6 +178,22 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
+    public async Task Provider_finds_a_database_that_has_moved_back_and_was_forgotten_at_the_target()
+    {
+        await using var connection = new DistDbConnection(ConnectionString("back", await pair.CreateAsync("back")));
+        await MoveAsync("back", Source, Target);
+        await connection.ExecuteAsync("INSERT INTO t VALUES (1)");
+        await MoveAsync("back", Target, Source);
+        (await RunAsync("move", "back", "--forget", "--url", AddressOf(Target), "--token-file", TokenFileOf(Target)))
+            .ExitCode.Should()
+            .Be(0);
+
+        await connection.Awaiting(c => c.ExecuteAsync("DELETE FROM t")).Should().ThrowAsync<DistDbException>();
+
+        (await connection.ExecuteAsync("DELETE FROM t")).Should().Be(1);
+    }
+
+    [Fact]
     public async Task Clients_that_do_not_follow_get_the_address_until_it_is_forgotten()
     {
         var token = await pair.CreateAsync("told");
@@ -199,6 +215,11 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
         again.StatusCode.Should().Be(HttpStatusCode.MisdirectedRequest);
         (await Source.Master.GetAsync("/backup/told")).Code.Should().Be("moved");
         (await Source.Master.PostAsync("/transactions", """{"database":"told"}""")).Code.Should().Be("moved");
+        (await Source.Master.PostAsync("""{"command":"exec","database":"told","query":"DELETE FROM t","wait":false}"""))
+            .Code.Should()
+            .Be("moved");
+        (await SendAsync(Source, "main", "CREATE DATABASE copied TEMPLATE told")).Code.Should().Be("no_such_database");
+        (await SendAsync(Source, "main", "CREATE DATABASE told TEMPLATE main")).Code.Should().Be("conflict");
         (await Source.Master.GetAsync("/databases")).Text.Should().NotContain("told");
         (await following.Awaiting(c => c.QueryAsync("SELECT * FROM t", transaction: reading)).Should().ThrowAsync<DistDbException>())
             .Which.Should()
