@@ -168,10 +168,18 @@ internal sealed partial class DatabaseTransfers(
             _ = await CatchUpAsync();
         }
 
-        return
-            result is WriteResult.NotDone { Failure.Code: FailureCode.Conflict } && copy.IfNotExists && databases.Names.Contains(copy.Name)
-            ? new WriteResult.Done(new(databases.PositionOf(DatabaseName.Cluster)), [])
-            : result;
+        var exists = databases.Names.Contains(copy.Name);
+        return result is not WriteResult.NotDone { Failure.Code: FailureCode.Conflict } ? result
+            : exists && copy.IfNotExists ? new WriteResult.Done(new(databases.PositionOf(DatabaseName.Cluster)), [])
+            : exists || writes.Applied.Rules.Moves.ContainsKey(copy.Name) ? result
+            // Clients take a conflict to mean that the name is taken.
+            : new WriteResult.NotDone(
+                new(
+                    FailureCode.Overloaded,
+                    $"The copy of \"{copy.Template}\" was interrupted, for example by a change of the master. "
+                        + "Nothing was changed; try again."
+                )
+            );
 
         Task<Failure?> CatchUpAsync() => barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken);
     }
@@ -187,7 +195,16 @@ internal sealed partial class DatabaseTransfers(
     ) =>
         availability.Refusal(DatabaseName.Cluster) is { } refusal
             ? new WriteResult.NotDone(refusal)
-            : await LoadAsync(path, LoadOf(name, replaces: false, foreignKeys) with { Arrival = arrival }, new() { Caller = caller }, cancellationToken, cancellationToken);
+            : await LoadAsync(
+                path,
+                LoadOf(name, replaces: false, foreignKeys) with
+                {
+                    Arrival = arrival,
+                },
+                new() { Caller = caller },
+                cancellationToken,
+                cancellationToken
+            );
 
     /// <summary>
     /// Makes files the only databases of a cluster that starts from a backup, and opens the cluster to clients. The files are consumed;
@@ -264,7 +281,7 @@ internal sealed partial class DatabaseTransfers(
             {
                 // Its file here may be outdated. Not FailureCode.Moved: a client would take that for the database of its connection.
                 const string Advice = "Nothing was done; copy it in the cluster that serves it.";
-                failure = new(FailureCode.Conflict, $"The template \"{template}\" has moved away, or has not arrived yet. {Advice}");
+                failure = new(FailureCode.NoSuchDatabase, $"The template \"{template}\" has moved away, or has not arrived yet. {Advice}");
             }
 
             if (failure is not null || made is not [{ ForeignKeys: var foreignKeys }])

@@ -32,9 +32,14 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
 
     /// <summary>Why a write or an operation is no longer accepted, or null. An operation is compared with moves when it runs.</summary>
     public Failure? Check(WriteCommand write) =>
-        write.Operation is null
-            ? CheckWriter(write.Caller, write.Database, write.AsOf)
-            : CheckToken(write.Caller, write.Target) ?? CheckCreation(write.Target, write.AsOf);
+        write.Operation switch
+        {
+            null => CheckWriter(write.Caller, write.Database, write.AsOf),
+
+            // It cannot change a database that was created while it waited. That may be its own, from an attempt with the same id.
+            LoadDatabaseOperation { Template: not null } => CheckToken(write.Caller, write.Target),
+            _ => CheckToken(write.Caller, write.Target) ?? CheckCreation(write.Target, write.AsOf),
+        };
 
     /// <summary>Like <see cref="Check(Caller, string?, long?)"/>, for a caller that writes or may write.</summary>
     public Failure? CheckWriter(Caller caller, string database, long? asOf) =>

@@ -71,9 +71,7 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
             Cluster.Count($"copy: {OutcomeOf(result)}");
 
             // Another node may have become the master.
-            var failure = (result as WriteResult.NotDone)?.Failure;
-            Require(failure?.Detail.Contains("already exists", StringComparison.Ordinal) != true, $"{copy.Name} has lost its id.");
-            Cluster.Judge(process, $"copy {Name}", failure, FailureCode.Conflict, FailureCode.NotMaster);
+            Cluster.Judge(process, $"copy {Name}", (result as WriteResult.NotDone)?.Failure, FailureCode.NotMaster);
             return result;
         }
     }

@@ -75,6 +75,23 @@ public sealed class DatabasesTests(ApiCluster api)
     }
 
     [Theory]
+    [InlineData("\"if_not_exists\":true")]
+    [InlineData("\"id\":\"NAME\"")]
+    public async Task Concurrent_requests_for_one_copy_all_succeed(string field)
+    {
+        await DoAsync("main", "CREATE DATABASE IF NOT EXISTS original");
+        for (var round = 0; round < 3; round++)
+        {
+            var request = $$"""{"command":"create_db","database":"NAME","template":"original",{{field}}}""";
+            request = request.Replace("NAME", $"raced{Guid.NewGuid():n}", StringComparison.Ordinal);
+
+            var answers = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Cluster.Master.PostAsync(request)));
+
+            answers.Select(answer => answer.Code).Should().OnlyContain(code => code == null);
+        }
+    }
+
+    [Theory]
     [InlineData("CREATE DATABASE x TEMPLATE nowhere", "The template \"nowhere\" does not exist")]
     [InlineData("CREATE DATABASE x TEMPLATE x", "The template \"x\" does not exist")]
     [InlineData("CREATE DATABASE x TEMPLATE history_query", "cannot copy")]
