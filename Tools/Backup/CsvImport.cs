@@ -61,6 +61,12 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         catch (Exception e)
         {
             await DropDraftAsync(e);
+            if (e is NodeProblemException { Code: "constraint" or "sql_error" })
+            {
+                var advice = $"Nothing was imported; correct the rows of {path}, or the table \"{table}\".";
+                throw new ToolException($"{e.Message.TrimEnd('.')}. {advice}", ExitCode.Failure);
+            }
+
             throw;
         }
     }
