@@ -489,18 +489,13 @@ internal static class LogCommandCodec
                 Address = reader.ReadOptionalText(),
                 TokenIds = reader.ReadTexts(),
             },
-            (OperationLoadDatabase or OperationLoadLostDatabase or OperationLoadArrival or OperationLoadCopy) and var form => new LoadDatabaseOperation(
-                reader.ReadText(),
-                reader.ReadText(),
-                reader.ReadSigned(),
-                reader.ReadBool(),
-                reader.ReadBool()
-            )
-            {
-                IsOfLost = form == OperationLoadLostDatabase,
-                Template = form == OperationLoadCopy ? reader.ReadText() : null,
-                Arrival = form == OperationLoadArrival ? ReadArrival(ref reader) : null,
-            },
+            (OperationLoadDatabase or OperationLoadLostDatabase or OperationLoadArrival or OperationLoadCopy) and var form =>
+                new LoadDatabaseOperation(reader.ReadText(), reader.ReadText(), reader.ReadSigned(), reader.ReadBool(), reader.ReadBool())
+                {
+                    IsOfLost = form == OperationLoadLostDatabase,
+                    Template = form == OperationLoadCopy ? reader.ReadText() : null,
+                    Arrival = form == OperationLoadArrival ? ReadArrival(ref reader) : null,
+                },
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),
             OperationRecordReads => ReadRecordedReads(ref reader),

@@ -140,5 +140,5 @@ start_kubernetes() { # image-name
   start_containerd "$1"
   start_control_plane
   start_machine
-  create_volumes 12
+  create_volumes 18
 }

@@ -7,6 +7,7 @@ script=$(realpath "$0")
 cd "$(dirname "$script")/../../../.."
 . tests/Ecosystem/containers/sandbox.sh
 . tests/Ecosystem/containers/kubernetes/cluster.sh
+. tests/Ecosystem/containers/kubernetes/tenants.sh
 chart=packaging/helm/distdb
 
 request() { curl -sS --max-time 30 -H "Authorization: Bearer $token" "$@"; }
@@ -169,9 +170,12 @@ test_kubernetes() {
   trap save_state EXIT
   start_kubernetes "distdb:$(sed -n 's/^appVersion: //p' "$chart/Chart.yaml")"
 
-  step "installing as documented, with the strictest security standard"
+  step "checking the chart, with the strictest security standard"
   kubectl label namespace default pod-security.kubernetes.io/enforce=restricted >/dev/null
   check_values
+  test_tenants
+
+  step "installing as documented"
   run_example "kubectl create secret generic distdb"
   token=$(token_of distdb)
   service=http://$(address_of distdb):8080
@@ -221,4 +225,5 @@ test_kubernetes() {
   echo "All $(cat "$work"/*.responses | wc -l) requests succeeded."
 }
 
+[[ ${1:-} == --inside ]] || dotnet build samples/tenants -c Release --nologo -v quiet
 run_suite test_kubernetes "$@"
