@@ -30,7 +30,9 @@ internal static class ClusterDiagnosis
     private const long WalBytesMax = 256 << 20;
 
     private const double LogSyncMsMax = 100;
-    private const double OpenFilesShareMax = 0.8;
+
+    /// <summary>A healthy node with many databases uses seven eighths, and refuses connections at fifteen sixteenths.</summary>
+    private const double OpenFilesShareMax = 0.92;
 
     /// <summary>More than the age of a node's last report.</summary>
     private static readonly TimeSpan _clockSkewMax = TimeSpan.FromSeconds(5);
