@@ -131,8 +131,8 @@ public sealed class SchemaLimitTests : IDisposable
     [Fact]
     public unsafe void Write_is_rejected_if_an_internal_statement_fails()
     {
-        // The statement that fails reads the table's columns. It would not run if another database had the same schema.
-        _db.Do("CREATE TABLE t(a /* only in this test */)");
+        // The statement that fails reads the table's columns. With a virtual table, they never come from ChangedTableCache.
+        _db.Do("CREATE VIRTUAL TABLE v USING rtree(id, low, high)", "CREATE TABLE t(a)");
         var connection = ConnectionOf(_db.Writer);
         var max = connection.Sqlite.sqlite3_limit(connection.Handle, LimitVariableNumber, 0);
 
