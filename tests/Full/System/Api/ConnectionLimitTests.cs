@@ -108,6 +108,9 @@ public sealed class ConnectionLimitTests
             await cluster.WaitUntilAsync("it is logged", () =>
                 master.Log.Contains("The limit of 120 connections is reached", StringComparison.Ordinal)
             );
+
+            // While hundreds are still arriving, a client's connection can become the oldest anonymous one before its request is read.
+            await cluster.WaitUntilAsync("all have arrived", () => idle.Count(c => !c.Client.Poll(0, SelectMode.SelectRead)) <= 120);
             for (var i = 0; i < 20; i++)
             {
                 clients.Add(CreateClient(master));
