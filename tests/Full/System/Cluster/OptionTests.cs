@@ -144,6 +144,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("backup main --to {folder}/main.db --force --consistency local", "main");
         await ShouldPrintAsync("backup --to {folder}/all.tar --force", "all.tar");
         await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar --replace", "renamed");
+        await ShouldMoveAsync("renamed");
         await ShouldPrintAsync("backup main --to {folder}/secret.db --force --backup-key-file {folder}/backup.key", "secret.db");
         await ShouldPrintAsync("decrypt {folder}/secret.db --to {folder}/plain.db --backup-key-file {folder}/backup.key", "plain.db");
         await ShouldPrintAsync("restore copy --from {folder}/main.db", "copy");
@@ -244,6 +245,18 @@ public sealed class OptionTests : IDisposable
                 )
             ).Output.Contains("\n1", StringComparison.Ordinal)
         );
+    }
+
+    private async Task ShouldMoveAsync(string database)
+    {
+        var token = Path.Combine(_cluster.Folder, "token");
+        await using var target = ProcessCluster.Create(0, _ => [.. _authority.Options, "--token-file", token], trust: _authority.Trust);
+        target.StartAll();
+        await target.WaitUntilReadyAsync();
+        var move = $"move {database} --to {target.Master.Address} --to-token-file {{folder}}/token --to-ca {_authority.CaPath}";
+        await ShouldPrintAsync($"{move} --cancel", "stays in this cluster");
+        await ShouldPrintAsync($"{move} --address https://localhost:1", "has moved to https://localhost:1");
+        await ShouldPrintAsync($"move {database} --forget", "neither");
     }
 
     /// <summary>Runs a tool with a node's address, and again with --json, a host and a port.</summary>
