@@ -48,7 +48,7 @@ public sealed class ClientMemoryTests(ClientMemoryTests.Fixture fixture) : IClas
         var answer = await tenant.PostAsync(Cluster.Master, path, JsonElement.Parse(body));
 
         answer.Status.Should().Be(413);
-        answer.Json.GetRawText().Should().Contain("JSON values");
+        answer.Json.GetRawText().Should().Contain("values, and this node accepts");
         await WaitUntilReleasedAsync();
     }
 
