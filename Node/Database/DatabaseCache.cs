@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.ExceptionServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
@@ -33,6 +34,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private readonly Dictionary<string, TaskCompletionSource> _changing = [];
     private TaskCompletionSource? _reopened;
     private volatile ReplicaDatabase? _cluster;
+    private ExceptionDispatchInfo? _closeFailure;
 
     // The sizes of closed files, which do not change. Read without the lock.
     private readonly ConcurrentDictionary<string, long> _closedBytes = [];
@@ -284,13 +286,22 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>Closes the least recently used databases if too many are open. Only a lane may call it: it syncs them.</summary>
+    /// <summary>
+    /// Syncs and closes the least recently used databases if too many are open. Lanes call it after each step. It also throws the error of
+    /// a query's thread that has failed to close one.
+    /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    /// <exception cref="DatabaseTamperedException">Another program has changed a file.</exception>
     public void CloseExcess()
     {
+        if (Volatile.Read(ref _closeFailure) is not null)
+        {
+            Interlocked.Exchange(ref _closeFailure, null)?.Throw();
+        }
+
         for (var i = 0; i < ClosedAtOnce && TakeExcess(mayBeWritten: true) is { } database; i++)
         {
-            Close(database);
+            Close(database, isForLane: true);
         }
     }
 
@@ -464,13 +475,19 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
         if (closes)
         {
-            Close(database);
+            Close(database, isForLane: false);
         }
 
-        // Lanes close databases only while they write.
-        for (var i = 0; purpose != Purpose.Write && i < ClosedAtOnce && TakeExcess(mayBeWritten: false) is { } excess; i++)
+        // Lanes close databases only while they write. Each query may add a connection with two files, so if queries left the written
+        // databases to the lanes, a report over all tenants on an idle node would use up the file handles. A snapshot leaves no connection.
+        for (var i = 0; purpose != Purpose.Write && i < ClosedAtOnce; i++)
         {
-            Close(excess);
+            if (TakeExcess(mayBeWritten: purpose == Purpose.Query && _closeFailure is null) is not { } excess)
+            {
+                break;
+            }
+
+            Close(excess, isForLane: false);
         }
     }
 
@@ -484,7 +501,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         && database.LeaseCount == 0
         && (!database.IsUsedByWriter || (mayBeWritten && database.Writer is { HasInteractiveTransaction: false, HasEntry: false }));
 
-    /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase)"/>, or null.</summary>
+    /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase, bool)"/>, or null.</summary>
     private ReplicaDatabase? TakeExcess(bool mayBeWritten)
     {
         using (_runtime.Enter(_lock))
@@ -494,7 +511,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>Closes a detached database, unless another program prevents its checkpoint.</summary>
-    private void Close(ReplicaDatabase database)
+    /// <param name="isForLane">Whether the caller can handle a failure. Otherwise the next <see cref="CloseExcess"/> throws it.</param>
+    private void Close(ReplicaDatabase database, bool isForLane)
     {
         var isClosed = false;
         try
@@ -505,6 +523,12 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 database.Dispose();
                 isClosed = true;
             }
+        }
+        catch (Exception e) when (!isForLane && e is StorageFailedException or DatabaseTamperedException)
+        {
+            // Only a lane can stop the node or begin a repair. A failed sync must not be forgotten: the next one could report success
+            // for pages that are lost, and the log that has them would be truncated.
+            Interlocked.CompareExchange(ref _closeFailure, ExceptionDispatchInfo.Capture(e), null);
         }
         finally
         {

@@ -32,7 +32,7 @@ internal sealed class ReplicaDatabase : IDisposable
     /// <summary>The number of its <see cref="DatabaseLease"/>s.</summary>
     public int LeaseCount { get; set; }
 
-    /// <summary>Whether its lane has used it since it was opened. Until then, it needs no sync, so readers may close it.</summary>
+    /// <summary>Whether its lane has used it since it was opened. Until then, it can be closed without a sync.</summary>
     public bool IsUsedByWriter { get; set; }
 
     /// <summary>Opens the file, and creates it if necessary.</summary>

@@ -497,6 +497,27 @@ public sealed partial class DatabaseSetTests : IDisposable
     }
 
     [Fact]
+    public async Task Reads_alone_keep_the_file_handle_limit_although_all_open_databases_were_written()
+    {
+        _set.Dispose();
+        _set = new(_folder.FullName, new() { OpenDatabasesMax = 1000, FileHandlesMax = 150 });
+        _set.Open(0);
+        for (var i = 0; i < 45; i++)
+        {
+            Create($"d{i}");
+            Do($"d{i}", "CREATE TABLE t(a)", $"INSERT INTO t VALUES ({i})");
+        }
+
+        // Each read adds a connection to its database, and no lane runs that could close one.
+        for (var i = 44; i >= 0; i--)
+        {
+            (await ReadAsync($"d{i}", "SELECT min(a) FROM t")).Should().Be(i);
+        }
+
+        OpenFiles.CountWithPrefix(_folder.FullName).Should().BeLessThan(170);
+    }
+
+    [Fact]
     public void File_handle_limit_matches_the_limit_of_the_process()
     {
         var line = File.ReadLines("/proc/self/limits").Single(line => line.StartsWith("Max open files", StringComparison.Ordinal));
