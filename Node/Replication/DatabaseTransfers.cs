@@ -159,12 +159,18 @@ internal sealed partial class DatabaseTransfers(
 
         // If the database exists, no file is needed. But only the leader knows whether an earlier attempt with this id has created it.
         var load = LoadOf(copy.Name, replaces: false, foreignKeys: true, copy.Template);
-        var result = databases.Names.Contains(copy.Name)
-            ? await writer.WriteAsync(command with { Operation = load }, deadline.Remaining, memory: null, cancellationToken)
-            : await CopyAsync(load, command, deadline, cancellationToken);
-        if (result is WriteResult.Done { IsDuplicate: true } or WriteResult.NotDone { Failure.Code: FailureCode.Conflict })
+        var result = databases.Names.Contains(copy.Name) ? null : await CopyAsync(load, command, deadline, cancellationToken);
+        if (result is WriteResult.NotDone { Failure.Code: FailureCode.Conflict })
         {
-            // Another request may have been faster. Its client must find the database on this node too.
+            // The copy may have been interrupted before the leader saw its id, while another attempt with this id has succeeded.
+            _ = await CatchUpAsync();
+            result = databases.Names.Contains(copy.Name) ? null : result;
+        }
+
+        result ??= await writer.WriteAsync(command with { Operation = load }, deadline.Remaining, memory: null, cancellationToken);
+        if (result is WriteResult.Done { IsDuplicate: true })
+        {
+            // Another request was faster. Its client must find the database on this node too.
             _ = await CatchUpAsync();
         }
 
