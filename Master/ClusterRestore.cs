@@ -2,6 +2,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
 
@@ -39,7 +40,8 @@ internal sealed partial class ClusterRestore(
             while (node.AwaitsRestore)
             {
                 // Check again: a node that has just caught up may have learned that the cluster is not new.
-                var isDue = node.IsUpToDate && node.Master == node.Id && node.AwaitsRestore;
+                // The token in the settings is added only to a cluster without tokens, so it must come before those of the backup.
+                var isDue = node.IsUpToDate && node.Master == node.Id && node.AwaitsRestore && !node.AwaitsFirstToken;
                 if (isDue && await TryRestoreAsync(stoppingToken).ConfigureAwait(false) is { } reason && node.AwaitsRestore)
                 {
                     LogFailed(options.Source, reason.TrimEnd('.'), retryInterval);
@@ -132,13 +134,26 @@ internal sealed partial class ClusterRestore(
         }
 
         failures.ForEach(f => LogOmitted(f.Database, f.Reason.TrimEnd('.'), source.Location));
-        if (await node.Transfers.LoadClusterAsync(backups, folder, cancellationToken).ConfigureAwait(false) is { } failure)
+        var tokens = TokenFile.Read(folder);
+        if (
+            await node.Transfers.LoadClusterAsync(backups, folder, tokens ?? TokenSet.Empty, cancellationToken).ConfigureAwait(false) is
+            { } failure
+        )
         {
             return failure.Detail;
         }
 
         var point = PointInTime.Describe(backups[0].Index, backups[0].TimeMs);
         LogRestored(backups.Count, point);
+        if (tokens is null)
+        {
+            LogNoTokens();
+        }
+        else if (tokens.All.Count > 0)
+        {
+            LogTokens(point);
+        }
+
         return null;
     }
 
@@ -211,4 +226,19 @@ internal sealed partial class ClusterRestore(
         Message = "The database {Database} was not restored: {Reason}. The cluster starts without it; use distdb restore with {Backup}."
     )]
     private partial void LogOmitted(string database, string reason, string backup);
+
+    [LoggerMessage(
+        EventId = 817,
+        Level = LogLevel.Warning,
+        Message = "Restored the tokens as of {Point}. Tokens that were revoked later are valid again, and those created later are missing. "
+            + "Check them with distdb token list."
+    )]
+    private partial void LogTokens(string point);
+
+    [LoggerMessage(
+        EventId = 818,
+        Level = LogLevel.Warning,
+        Message = "The backup is from an earlier version, and has no tokens. Create the tokens of the applications again."
+    )]
+    private partial void LogNoTokens();
 }

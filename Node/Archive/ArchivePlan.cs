@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
 
 namespace DistDb.Node.Archive;
 
@@ -37,9 +38,13 @@ internal sealed class ArchivePlan
     /// <summary>The databases that were dropped in between, and not created again.</summary>
     public HashSet<string> Dropped { get; } = [];
 
+    /// <summary>The tokens as of the last entry; null if those of the backup were not given.</summary>
+    public TokenSet? Tokens { get; private set; }
+
     /// <summary>Reads the archive from a backup to the target.</summary>
     /// <param name="includes">Selects the databases that will be replayed.</param>
     /// <param name="spool">An empty spool, which is needed as long as the plan.</param>
+    /// <param name="tokens">The tokens of the backup; null if they are not needed.</param>
     /// <exception cref="PointInTimeException">The archive does not reach the target, or the target is before the first write.</exception>
     /// <exception cref="IOException">The disk failed, or is full.</exception>
     public static ArchivePlan Make(
@@ -48,10 +53,11 @@ internal sealed class ArchivePlan
         PointInTimeTarget target,
         Func<string, bool> includes,
         EntrySpool spool,
+        TokenSet? tokens,
         CancellationToken cancellationToken
     )
     {
-        var plan = new ArchivePlan(backup, includes, spool);
+        var plan = new ArchivePlan(backup, includes, spool) { Tokens = tokens };
         if (target.Index != backup.Index && !plan.TryReach(log, target, cancellationToken))
         {
             RequireEnd(log, backup, plan.Index, plan.TimeMs, target);
@@ -100,6 +106,7 @@ internal sealed class ArchivePlan
             foreach (var write in batch?.Writes ?? [])
             {
                 Note(write.Command.Operation);
+                Tokens = Tokens?.After(write.Command.Operation, batch!);
             }
 
             // Only a later entry shows to which database a staging database belongs.

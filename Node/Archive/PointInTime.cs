@@ -51,7 +51,7 @@ internal static class PointInTime
         using var downloads = new ArchiveDownloads(work, keys);
         using var spool = new EntrySpool(Path.Combine(work, "entries"));
         var log = ArchivedLog.Open(archiveFolders, backup.ClusterId!.Value, downloads);
-        var plan = ArchivePlan.Make(log, backup, target, name => name == backup.Database, spool, cancellationToken);
+        var plan = ArchivePlan.Make(log, backup, target, name => name == backup.Database, spool, tokens: null, cancellationToken);
         var total = plan.Index - backup.Index;
         var result = Rebuild(backupPath, log, plan, outputPath, extensions, done => progress?.Invoke(done, total), cancellationToken);
         return new([result], [.. log.Warnings]);
@@ -60,6 +60,7 @@ internal static class PointInTime
     /// <summary>
     /// Rolls the backups of all databases forward to the same entry. Adds the databases that were created until then, and deletes those
     /// that were dropped. If one of all databases cannot be rolled forward, its file is deleted too, and the others continue.
+    /// A <see cref="TokenFile"/> in the folder is rolled forward too.
     /// </summary>
     /// <param name="folder">The backups, each as <c>&lt;database&gt;.db</c>; all of one log entry, and including <c>main</c>.</param>
     /// <param name="only">The only database to roll forward, or null for all. It is an error if it was dropped.</param>
@@ -71,6 +72,7 @@ internal static class PointInTime
     /// <param name="cancellationToken">Cancels the operation between two entries.</param>
     /// <exception cref="PointInTimeException">The archive, the disk or the only database failed. The files must not be used.</exception>
     /// <exception cref="IOException">A file cannot be read or written. The files must not be used.</exception>
+    /// <exception cref="InvalidDataException">The <see cref="TokenFile"/> is invalid.</exception>
     internal static PointInTimeReport RollForward(
         string folder,
         string? only,
@@ -89,7 +91,12 @@ internal static class PointInTime
         using var downloads = new ArchiveDownloads(work, keys);
         using var spool = new EntrySpool(Path.Combine(work, "entries"));
         var log = ArchivedLog.Open(archives, main.ClusterId!.Value, downloads);
-        var plan = ArchivePlan.Make(log, main, target, Includes, spool, cancellationToken);
+        var plan = ArchivePlan.Make(log, main, target, Includes, spool, TokenFile.Read(folder), cancellationToken);
+        if (plan.Tokens is { } tokens)
+        {
+            TokenFile.Write(folder, tokens);
+        }
+
         foreach (var (name, foreignKeys) in plan.Added.Where(a => Includes(a.Key) && !File.Exists(DatabaseFile.PathIn(folder, a.Key))))
         {
             // A new database starts from an empty backup.

@@ -6,14 +6,14 @@ using DistDb.Node.Disk;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>Reads a <see cref="BackupWriter"/>: a list of SHA-256 checksums, then one file per database.</summary>
+/// <summary>Reads a <see cref="BackupWriter"/>: a list of SHA-256 checksums, then one file per database, and the tokens.</summary>
 internal static class BackupReader
 {
     private const string ListName = "SHA256SUMS";
 
     /// <summary>Saves databases as <c>&lt;database&gt;.db</c>, and checks them. Damage in other databases is ignored if possible.</summary>
     /// <param name="folder">An existing folder for the files; null to only check them.</param>
-    /// <param name="includes">Selects the databases by their names.</param>
+    /// <param name="includes">Selects the databases by their names, and the tokens by <see cref="TokenFile.Name"/>.</param>
     /// <returns>The names of all databases in the archive.</returns>
     /// <exception cref="InvalidDataException">The file is damaged, or not a backup archive.</exception>
     /// <exception cref="IOException">A file cannot be read or written.</exception>
@@ -29,15 +29,15 @@ internal static class BackupReader
         try
         {
             var sums = await ReadListAsync(reader, cancellation).ConfigureAwait(false);
-            var missing = sums.Keys.Where(includes).ToList();
+            var missing = sums.Keys.Where(includes).ToHashSet();
             while (missing.Count > 0)
             {
                 var entry = await reader.GetNextEntryAsync(copyData: false, cancellation).ConfigureAwait(false)
-                    ?? throw new InvalidDataException($"\"{missing[0]}\" is missing.");
+                    ?? throw new InvalidDataException($"\"{missing.First()}\" is missing.");
                 var name = NameOf(entry.Name);
                 if (missing.Remove(name))
                 {
-                    using var file = folder is null ? Stream.Null : new CountedFile(DatabaseFile.PathIn(folder, name));
+                    using var file = folder is null ? Stream.Null : new CountedFile(Path.Combine(folder, entry.Name));
                     var sum = await CopyAsync(entry.DataStream ?? Stream.Null, file, cancellation).ConfigureAwait(false);
                     if (!sum.AsSpan().SequenceEqual(sums[name]))
                     {
@@ -46,7 +46,7 @@ internal static class BackupReader
                 }
             }
 
-            return [.. sums.Keys];
+            return [.. sums.Keys.Where(name => name != TokenFile.Name)];
         }
         catch (Exception e)
             when (e
@@ -96,8 +96,10 @@ internal static class BackupReader
         return hash.Hash!;
     }
 
+    /// <summary>Only known names are accepted, so that no file is written outside of the folder.</summary>
     private static string NameOf(string file) =>
-        DatabaseName.TryParse(Path.GetFileNameWithoutExtension(file), out var name) && name.Value + DatabaseFile.Extension == file
+        file == TokenFile.Name ? file
+        : DatabaseName.TryParse(Path.GetFileNameWithoutExtension(file), out var name) && name.Value + DatabaseFile.Extension == file
             ? name.Value
-            : throw new InvalidDataException($"it has a file that is not a database: {file}.");
+        : throw new InvalidDataException($"it has a file that is not a database: {file}.");
 }

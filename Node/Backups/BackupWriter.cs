@@ -10,7 +10,7 @@ namespace DistDb.Node.Backups;
 
 /// <summary>
 /// Backups of several databases as of the same log entry, in one tar archive. It contains <c>SHA256SUMS</c>, in the format of <c>sha256sum
-/// --check</c>, followed by a file <c>&lt;database&gt;.db</c> for each database.
+/// --check</c>, followed by a file <c>&lt;database&gt;.db</c> for each database, and the <see cref="TokenFile"/>.
 /// </summary>
 internal sealed class BackupWriter
 {
@@ -52,7 +52,7 @@ internal sealed class BackupWriter
     }
 
     /// <summary>Creates an archive of existing backups.</summary>
-    /// <param name="folder">The folder with their files.</param>
+    /// <param name="folder">The folder with their files, and perhaps the <see cref="TokenFile"/>.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static async Task<BackupWriter> OfAsync(
         IReadOnlyList<BackupDescription> backups,
@@ -61,10 +61,10 @@ internal sealed class BackupWriter
     )
     {
         var sums = new StringBuilder();
-        foreach (var backup in backups)
+        foreach (var file in FilesOf(backups, folder))
         {
-            var hash = await HashAsync(DatabaseFile.PathIn(folder, backup.Database), cancellationToken).ConfigureAwait(false);
-            sums.Append(Convert.ToHexStringLower(hash)).Append("  ").Append(backup.Database).Append(".db\n");
+            var hash = await HashAsync(Path.Combine(folder, file), cancellationToken).ConfigureAwait(false);
+            sums.Append(Convert.ToHexStringLower(hash)).Append("  ").Append(file).Append('\n');
         }
 
         return new(backups, folder, sums.ToString());
@@ -87,10 +87,15 @@ internal sealed class BackupWriter
         using var list = new MemoryStream(Encoding.ASCII.GetBytes(_sums));
         await tar.WriteEntryAsync(new PaxTarEntry(TarEntryType.RegularFile, "SHA256SUMS") { DataStream = list }, cancellationToken)
             .ConfigureAwait(false);
-        foreach (var backup in Databases)
+        foreach (var file in FilesOf(Databases, _folder))
         {
-            await tar.WriteEntryAsync(DatabaseFile.PathIn(_folder, backup.Database), backup.Database + ".db", cancellationToken)
-                .ConfigureAwait(false);
+            await tar.WriteEntryAsync(Path.Combine(_folder, file), file, cancellationToken).ConfigureAwait(false);
         }
     }
+
+    private static IEnumerable<string> FilesOf(IReadOnlyList<BackupDescription> backups, string folder) =>
+        [
+            .. backups.Select(backup => backup.Database + DatabaseFile.Extension),
+            .. File.Exists(Path.Combine(folder, TokenFile.Name)) ? (string[])[TokenFile.Name] : [],
+        ];
 }

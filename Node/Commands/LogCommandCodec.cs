@@ -41,7 +41,10 @@ namespace DistDb.Node.Commands;
 ///               count, count x token id: text
 ///            15 load a database from another cluster: as 8, arrival
 ///            16 drop the file that a move has left: name: text, id: 16 bytes
-/// arrival    id: 16 bytes, source: 16 bytes, count, count x (operation 5, time: signed), count, count x operation 11
+///            17 load a copy of a template: as 8, template: text
+///            18 end the restore of a cluster: as 4, tokens
+/// arrival    id: 16 bytes, source: 16 bytes, tokens, count, count x operation 11
+/// tokens     count, count x (operation 5, time: signed)
 /// optional   has value: bool, [text]
 /// statement  sql: text, flags: byte (1 named parameters, 2 counters, 4 expected rows, 8 references, 16 expected keys, 32 changed rows),
 ///            [counters], [expected rows: signed], [keys], [changed rows: signed],
@@ -84,6 +87,7 @@ internal static class LogCommandCodec
     private const byte OperationLoadArrival = 15;
     private const byte OperationDropMoved = 16;
     private const byte OperationLoadCopy = 17;
+    private const byte OperationDropWithTokens = 18;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte FormPositional = 0;
@@ -367,9 +371,14 @@ internal static class LogCommandCodec
                 writer.WriteRaw(id.ToByteArray());
                 break;
             case DropDatabaseOperation drop:
-                writer.WriteByte(OperationDropDatabase);
+                writer.WriteByte(drop.RestoredTokens.Count > 0 ? OperationDropWithTokens : OperationDropDatabase);
                 writer.WriteText(drop.Name);
                 writer.WriteBool(drop.IfExists);
+                if (drop.RestoredTokens.Count > 0)
+                {
+                    WriteTokens(writer, drop.RestoredTokens);
+                }
+
                 break;
             case LoadDatabaseOperation load:
                 writer.WriteByte(
@@ -437,13 +446,7 @@ internal static class LogCommandCodec
     {
         writer.WriteRaw(arrival.Id.ToByteArray());
         writer.WriteRaw(arrival.Source.ToByteArray());
-        writer.WriteUnsigned((ulong)arrival.Tokens.Count);
-        foreach (var token in arrival.Tokens)
-        {
-            WriteOperation(writer, token.Creation);
-            writer.WriteSigned(token.TimeMs);
-        }
-
+        WriteTokens(writer, arrival.Tokens);
         writer.WriteUnsigned((ulong)arrival.Queries.Count);
         foreach (var query in arrival.Queries)
         {
@@ -455,12 +458,7 @@ internal static class LogCommandCodec
     public static Arrival ReadArrival(ref WireReader reader)
     {
         var (id, source) = (new Guid(reader.ReadRaw(16)), new Guid(reader.ReadRaw(16)));
-        var tokens = new Arrival.Token[reader.ReadCount()];
-        for (var i = 0; i < tokens.Length; i++)
-        {
-            tokens[i] = reader.ReadByte() == OperationCreateToken ? new(ReadToken(ref reader), reader.ReadSigned()) : throw Damaged();
-        }
-
+        var tokens = ReadTokens(ref reader);
         var queries = new SavedQuery[reader.ReadCount()];
         for (var i = 0; i < queries.Length; i++)
         {
@@ -469,7 +467,31 @@ internal static class LogCommandCodec
 
         return new(id, source, tokens, queries);
 
-        static InvalidDataException Damaged() => new("A database from another cluster has something else than tokens and saved queries.");
+        static InvalidDataException Damaged() => new("A list of saved queries contains something else.");
+    }
+
+    private static void WriteTokens(WireWriter writer, IReadOnlyList<Arrival.Token> tokens)
+    {
+        writer.WriteUnsigned((ulong)tokens.Count);
+        foreach (var token in tokens)
+        {
+            WriteOperation(writer, token.Creation);
+            writer.WriteSigned(token.TimeMs);
+        }
+    }
+
+    private static Arrival.Token[] ReadTokens(ref WireReader reader)
+    {
+        var tokens = new Arrival.Token[reader.ReadCount()];
+        for (var i = 0; i < tokens.Length; i++)
+        {
+            tokens[i] =
+                reader.ReadByte() == OperationCreateToken
+                    ? new(ReadToken(ref reader), reader.ReadSigned())
+                    : throw new InvalidDataException("A list of tokens contains something else.");
+        }
+
+        return tokens;
     }
 
     private static SavedQuery ReadQuery(ref WireReader reader) => new(reader.ReadText(), reader.ReadText(), reader.ReadText());
@@ -482,6 +504,10 @@ internal static class LogCommandCodec
             OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
             OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
             OperationDropDatabase => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool()),
+            OperationDropWithTokens => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool())
+            {
+                RestoredTokens = ReadTokens(ref reader),
+            },
             OperationDropMoved => new DropDatabaseOperation(reader.ReadText(), IfExists: false) { Move = new(reader.ReadRaw(16)) },
             OperationMove => new MoveOperation(reader.ReadText(), new(reader.ReadRaw(16)), (MoveStep)reader.ReadByte())
             {

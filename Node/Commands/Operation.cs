@@ -69,6 +69,12 @@ internal sealed record DropDatabaseOperation(string Name, bool IfExists) : Opera
 {
     /// <summary>The id of the move that no longer needs this cluster's file; null for a client's drop, which a move forbids.</summary>
     public Guid? Move { get; init; }
+
+    /// <summary>
+    /// The tokens of a backup, if this drops the <see cref="DatabaseName.RestoreMarker"/>. They come with the entry that opens the cluster,
+    /// so the restored data is never served without them, and an attempt that fails leaves none behind.
+    /// </summary>
+    public IReadOnlyList<Arrival.Token> RestoredTokens { get; init; } = [];
 }
 
 /// <summary>

@@ -23,9 +23,15 @@ internal sealed class ContentPinner(
     /// <param name="name">A database, which need not exist; null for all that clients write. With <see cref="DatabaseName.Cluster"/>, the
     /// snapshot also has the <see cref="ContentSnapshot.Positions"/> of all other files, but does not wait for their lanes.</param>
     /// <param name="minIndex">An entry that it must have, even if this node does not know it yet.</param>
+    /// <param name="atEntry">Called while no lane can pass the snapshot's entry, perhaps repeatedly. It must be quick.</param>
     /// <returns>Null if this node is too far behind, or its files are being replaced.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async Task<ContentSnapshot?> PinAsync(string? name, LogIndex minIndex, CancellationToken cancellationToken)
+    public async Task<ContentSnapshot?> PinAsync(
+        string? name,
+        LogIndex minIndex,
+        CancellationToken cancellationToken,
+        Action? atEntry = null
+    )
     {
         var (history, isOfCluster) = (DatabaseName.HistoryQuery.Value, name == DatabaseName.Cluster);
         string?[] lanes = isOfCluster ? [name, history] : [name];
@@ -36,6 +42,7 @@ internal sealed class ContentPinner(
         ContentSnapshot? Pin(LogIndex index)
         {
             unapplied = isOfCluster ? scheduler.ListUnapplied() : unapplied;
+            atEntry?.Invoke();
             return databases.Pin(index.Value, Includes);
         }
 

@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -61,7 +62,8 @@ internal sealed partial class DatabaseTransfers(
     public string Folder => folder.TransferPath;
 
     /// <summary>Copies databases as of one log entry into separate files. Other requests are not blocked.</summary>
-    /// <param name="name">A database, which need not exist; null for all except the query history, which belongs to its cluster.</param>
+    /// <param name="name">A database, which need not exist; null for all except the query history, which belongs to its cluster.
+    /// The folder then also gets the <see cref="TokenFile"/>.</param>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority; otherwise this node's.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <returns>The backups, sorted by name; or the reason for the failure.</returns>
@@ -218,10 +220,12 @@ internal sealed partial class DatabaseTransfers(
     /// </summary>
     /// <param name="backups">The databases, including <c>main</c>.</param>
     /// <param name="folder">The folder with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
+    /// <param name="tokens">The tokens to add to those that the cluster has.</param>
     /// <returns>The reason for the failure, or null.</returns>
     public async Task<Failure?> LoadClusterAsync(
         IReadOnlyList<BackupDescription> backups,
         string folder,
+        TokenSet tokens,
         CancellationToken cancellationToken
     )
     {
@@ -230,7 +234,7 @@ internal sealed partial class DatabaseTransfers(
         // An earlier attempt may have used another backup.
         foreach (var name in databases.Names.Where(n => DatabaseName.TryParse(n, out var parsed) && parsed.RefusalToDrop() is null))
         {
-            if (await DropAsync(name) is { } failure)
+            if (await DropAsync(new(name, IfExists: true)) is { } failure)
             {
                 return failure;
             }
@@ -247,10 +251,11 @@ internal sealed partial class DatabaseTransfers(
             }
         }
 
-        return await DropAsync(DatabaseName.RestoreMarker);
+        return await DropAsync(
+            new(DatabaseName.RestoreMarker, IfExists: true) { RestoredTokens = [.. tokens.All.Select(t => t.ToArriving())] }
+        );
 
-        Task<Failure?> DropAsync(string name) =>
-            PersistAsync(step with { Operation = new DropDatabaseOperation(name, IfExists: true) }, cancellationToken);
+        Task<Failure?> DropAsync(DropDatabaseOperation drop) => PersistAsync(step with { Operation = drop }, cancellationToken);
     }
 
     /// <summary>The operation for a file that is not staged yet.</summary>
@@ -442,8 +447,10 @@ internal sealed partial class DatabaseTransfers(
         List<BackupDescription> made = [];
         databases.RequireRoomToCopy(name, isRewritten: true);
 
-        // The snapshot selects the databases, because an earlier list could lack one that exists at its entry.
-        using (var content = await pinner.PinAsync(name, LogIndex.Zero, cancellationToken))
+        // The snapshot selects the databases, because an earlier list could lack one that exists at its entry. The tokens must be of the
+        // same entry: if a database is dropped and its name reused meanwhile, one tenant's token would open the data of the other.
+        WriteRules? rules = null;
+        using (var content = await pinner.PinAsync(name, LogIndex.Zero, cancellationToken, atEntry: () => rules = writes.Applied.Rules))
         {
             if (content is null)
             {
@@ -474,6 +481,13 @@ internal sealed partial class DatabaseTransfers(
             cancellationToken.ThrowIfCancellationRequested();
             var path = DatabaseFile.PathIn(folder, backup.Database);
             BackupFile.Write(path + ".copy", path, backup, databases.Extensions);
+        }
+
+        if (name is null)
+        {
+            // A forwarding address is not restored, so the name of a database that has moved away will be free for another tenant.
+            var movedAway = rules!.Moves.Keys.Except(made.Select(backup => backup.Database));
+            TokenFile.Write(folder, (rules.Tokens ?? TokenSet.Empty).Without([.. movedAway]));
         }
 
         return (made, null);

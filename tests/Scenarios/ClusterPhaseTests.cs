@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Scenarios;
@@ -9,6 +10,7 @@ namespace DistDb.Tests.Scenarios;
 public sealed class ClusterPhaseTests : IDisposable
 {
     private readonly DirectoryInfo _files = Directory.CreateTempSubdirectory("distdb-phase-");
+    private TokenSet _tokens = TokenSet.Empty;
 
     public void Dispose() => _files.Delete(recursive: true);
 
@@ -59,6 +61,33 @@ public sealed class ClusterPhaseTests : IDisposable
     }
 
     [Scenario]
+    public async Task Tokens_of_a_backup_come_with_its_last_step_and_replace_none_of_the_new_cluster()
+    {
+        await using var cluster = await ScenarioCluster.FormAsync(_ => ScenarioCluster.Options with { StartsFromBackup = true });
+        await cluster.UntilAsync(() => cluster[0].IsUpToDate, "the master has caught up");
+        var first = new CreateTokenOperation("initial", TokenRole.Admin, [], null, Token("initial", 1).Hash, MustBeFirst: true);
+        (await cluster[0].Writes.SubmitAsync(first, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
+        _tokens = TokenSet.Empty.With(Token("of_first_attempt", 9));
+        await FluentActions.Awaiting(() => LoadAsync(cluster, "main", "missing")).Should().ThrowAsync<FileNotFoundException>();
+
+        var shop = Token("shop", 3) with { Role = TokenRole.Write, Databases = ["shop"], CreatedMs = 5, ExpiresMs = 7 };
+        _tokens = TokenSet.Empty.With(Token("initial", 2), Token("same_secret", 1), shop);
+        (await LoadAsync(cluster, "main", "shop")).Should().BeNull();
+
+        await cluster.CrashAsync(2);
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[1].IsReady && cluster[2].IsReady, "the restore is complete");
+        for (var node = 0; node < cluster.Size; node++)
+        {
+            cluster[node].Tokens!.All.Select(t => (t.Name, t.Hash.Span[0])).Should().Equal(("initial", 1), ("shop", 3));
+            cluster[node].Tokens!.All[1].Should().BeEquivalentTo(shop, options => options.Excluding(t => t.Hash));
+        }
+
+        static StoredToken Token(string name, byte secret) =>
+            new(name, TokenRole.Admin, [], 1, null, Enumerable.Repeat(secret, CreateTokenOperation.HashBytes).ToArray());
+    }
+
+    [Scenario]
     public async Task Leader_rejects_the_restore_in_an_existing_cluster()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
@@ -74,7 +103,7 @@ public sealed class ClusterPhaseTests : IDisposable
         // Each attempt consumes its files.
         Array.ForEach([.. names.Where(name => name != "missing")], CreateFile);
         BackupDescription[] backups = [.. names.Select(name => new BackupDescription(name, 1, 0, null, true))];
-        return cluster[0].Transfers.LoadClusterAsync(backups, _files.FullName, default);
+        return cluster[0].Transfers.LoadClusterAsync(backups, _files.FullName, _tokens, default);
     }
 
     private void CreateFile(string name)

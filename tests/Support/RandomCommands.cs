@@ -56,7 +56,7 @@ internal sealed class RandomCommands(int seed)
             0 => new PromoteOperation(Next(100)),
             1 => new CompareOperation([Text(), Text()], Next(2) == 0),
             2 => new CreateDatabaseOperation(Text(), Next(2) == 0, Next(2) == 0),
-            3 => new DropDatabaseOperation(Text(), Next(2) == 0),
+            3 => new DropDatabaseOperation(Text(), Next(2) == 0) { RestoredTokens = [.. Many(2, ArrivingToken)] },
             4 => new CreateTokenOperation(
                 Text(),
                 Role(),
@@ -80,12 +80,15 @@ internal sealed class RandomCommands(int seed)
                 Arrival = new(
                     new(Bytes(16)),
                     new(Bytes(16)),
-                    [new(new(Text(), Role(), [Text()], 1 + Next(1000), Bytes(CreateTokenOperation.HashBytes), false), Long())],
+                    [ArrivingToken()],
                     [.. Many(3, () => new SavedQuery(Text(), Text(), Text()))]
                 ),
             },
             _ => new RevokeTokenOperation(Text()),
         };
+
+    private Arrival.Token ArrivingToken() =>
+        new(new(Text(), Role(), [Text()], 1 + Next(1000), Bytes(CreateTokenOperation.HashBytes), MustBeFirst: false), Long());
 
     public Statement Statement() =>
         new(

@@ -65,7 +65,7 @@ internal sealed class OperationExecutor(ClusterState state)
                 }
 
                 return isOptional ? null : Exists(name);
-            case DropDatabaseOperation { Name: var name, IfExists: var isOptional }:
+            case DropDatabaseOperation { Name: var name, IfExists: var isOptional, RestoredTokens: var restored }:
                 if (state.Registry.Contains(name))
                 {
                     state.Registry.Drop(name, entry.Index);
@@ -75,6 +75,11 @@ internal sealed class OperationExecutor(ClusterState state)
                     if (state.Moves.Apply(name, operation) is null)
                     {
                         state.Tokens.RemoveDatabase(name);
+                    }
+
+                    if (restored.Count > 0)
+                    {
+                        state.Tokens.Restore(restored);
                     }
 
                     return null;

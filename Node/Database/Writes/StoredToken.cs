@@ -40,6 +40,9 @@ internal sealed record StoredToken(
     public static StoredToken Of(CreateTokenOperation create, long timeMs) =>
         new(create.Name, create.Role, create.Databases, timeMs, timeMs + create.LifetimeMs, create.Hash);
 
+    /// <summary>The token that another cluster has described with <see cref="ToArriving"/>.</summary>
+    public static StoredToken Of(Arrival.Token token) => Of(token.Creation, token.TimeMs);
+
     /// <summary>Describes it for another cluster, where it expires at the same time.</summary>
     public Arrival.Token ToArriving() => new(new(Name, Role, Databases, ExpiresMs - CreatedMs, Hash, MustBeFirst: false), CreatedMs);
 

@@ -32,12 +32,40 @@ internal sealed class TokenSet
     /// <summary>These tokens and further ones.</summary>
     public TokenSet With(params IEnumerable<StoredToken> added) => new([.. All.Concat(added).OrderBy(t => t.Name, StringComparer.Ordinal)]);
 
-    /// <summary>The tokens after a database was dropped, as <see cref="TokenTable.RemoveDatabase"/> leaves them.</summary>
-    public TokenSet Without(string database) =>
+    /// <summary>The tokens after databases were dropped, as <see cref="TokenTable.RemoveDatabase"/> leaves them.</summary>
+    public TokenSet Without(params HashSet<string> databases) =>
         new([
-            .. All.Where(t => !(t.Databases is [var only] && only == database))
-                .Select(t => t.Databases.Contains(database) ? t with { Databases = [.. t.Databases.Where(d => d != database)] } : t),
+            // An empty list means all databases, so a token must not be left with one.
+            .. All.Where(t => t.Databases.Count == 0 || !t.Databases.All(databases.Contains))
+                .Select(t =>
+                    t.Databases.Any(databases.Contains) ? t with { Databases = [.. t.Databases.Where(d => !databases.Contains(d))] } : t
+                ),
         ]);
+
+    /// <summary>
+    /// Selects the tokens of a backup that can be added to these. A token that the operator has given to the new cluster takes precedence
+    /// over one with the same name. One with the same secret is left out too, because revoking either would leave the secret valid.
+    /// </summary>
+    public List<StoredToken> SelectNew(IEnumerable<Arrival.Token> restored)
+    {
+        var (names, ids) = (All.Select(t => t.Name).ToHashSet(), _byId.Keys.ToHashSet());
+        return [.. restored.Select(StoredToken.Of).Where(t => names.Add(t.Name) && ids.Add(t.Id))];
+    }
+
+    /// <summary>The tokens after a committed operation. A database that has moved away counts as dropped.</summary>
+    /// <param name="operation">Null for a write of statements.</param>
+    /// <param name="batch">The operation's entry.</param>
+    public TokenSet After(Operation? operation, WriteBatch batch) =>
+        operation switch
+        {
+            CreateTokenOperation create => With(StoredToken.Of(create, batch.TimeMs)),
+            RevokeTokenOperation revoke => new([.. All.Where(t => t.Name != revoke.Name)]),
+            DropDatabaseOperation { RestoredTokens: [_, ..] restored } => With(SelectNew(restored)),
+            DropDatabaseOperation drop when batch.Scope.Others.Contains(drop.Name) => Without(drop.Name),
+            MoveOperation { Step: MoveStep.Forget } move => Without(move.Name),
+            LoadDatabaseOperation { Arrival: { } arrival } load => Without(load.Name).With(arrival.Tokens.Select(StoredToken.Of)),
+            _ => this,
+        };
 
     /// <summary>Finds a token by its hash, even if it has expired; null if there is none.</summary>
     /// <param name="hash">SHA-256 of the client's token. The lookup time depends on the hash, which reveals nothing about a token, because

@@ -116,14 +116,19 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             return new(FailureCode.Conflict, $"The cluster has reached its limit of {count} tokens. Nothing was done; revoke some first.");
         }
 
-        _add.Bind(1, token.Name)
-            .Bind(2, token.Hash.Span)
-            .Bind(3, (long)token.Role)
-            .Bind(4, string.Join(',', token.Databases))
-            .Bind(5, timeMs)
-            .Bind(6, token.LifetimeMs is { } lifetimeMs ? timeMs + lifetimeMs : 0)
-            .Run();
+        Insert(StoredToken.Of(token, timeMs));
         return null;
+    }
+
+    /// <summary>
+    /// Adds the tokens of a backup, as far as <see cref="TokenSet.SelectNew"/> allows. They may exceed <see cref="CountMax"/> by the new
+    /// cluster's own tokens, because the cluster could not start otherwise.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The file cannot be written.</exception>
+    public void Restore(IReadOnlyList<Arrival.Token> tokens)
+    {
+        _isTouched = true;
+        Committed.SelectNew(tokens).ForEach(Insert);
     }
 
     /// <summary>Removes a token.</summary>
@@ -180,6 +185,15 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             statement.Dispose();
         }
     }
+
+    private void Insert(StoredToken token) =>
+        _add.Bind(1, token.Name)
+            .Bind(2, token.Hash.Span)
+            .Bind(3, (long)token.Role)
+            .Bind(4, string.Join(',', token.Databases))
+            .Bind(5, token.CreatedMs)
+            .Bind(6, token.ExpiresMs ?? 0)
+            .Run();
 
     private (long Count, bool IsNameTaken) Count(string name)
     {

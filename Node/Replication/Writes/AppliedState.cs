@@ -43,19 +43,13 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
         {
             (PromoteOperation promote, _) => this with { Master = new(promote.Node) },
             (SetSchemaPolicyOperation set, _) => this with { SchemaPolicy = set.Policy },
-            (RevokeTokenOperation revoke, { } tokens) => this with { Tokens = new([.. tokens.All.Where(t => t.Name != revoke.Name)]) },
             (DropDatabaseOperation drop, { } tokens) when batch.Scope.Others.Contains(drop.Name) => this with
             {
-                Tokens = Moves.ContainsKey(drop.Name) ? tokens : tokens.Without(drop.Name),
+                // Clients need their tokens to learn the address of a database that has moved.
+                Tokens = Moves.ContainsKey(drop.Name) ? tokens : tokens.After(drop, batch),
                 Dropping = Dropping.Add(drop.Name),
             },
-            (CreateTokenOperation create, { } tokens) => this with { Tokens = tokens.With(StoredToken.Of(create, batch.TimeMs)) },
-            (MoveOperation { Step: MoveStep.Forget } move, { } tokens) => this with { Tokens = tokens.Without(move.Name) },
-            (LoadDatabaseOperation { Arrival: { } arrival } load, { } tokens) => this with
-            {
-                Tokens = tokens.Without(load.Name).With(arrival.Tokens.Select(token => StoredToken.Of(token.Creation, token.TimeMs))),
-            },
-            _ => this,
+            _ => this with { Tokens = Tokens?.After(operation, batch) },
         };
 }
 

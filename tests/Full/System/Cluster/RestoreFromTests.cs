@@ -60,6 +60,61 @@ public sealed class RestoreFromTests : IDisposable
     }
 
     [Fact]
+    public async Task Tokens_are_restored_as_of_the_same_point_as_the_data()
+    {
+        const string NewFirst = "the-first-token-of-the-new-cluster";
+        Dictionary<string, string> tokens = [];
+        await using (var old = await ProcessCluster.StartAsync(0))
+        {
+            tokens["admin"] = (await old.Master.PostAsync("/tokens/init", "")).Json.GetProperty("token").GetString()!;
+            old.Master.Authenticate(tokens["admin"]);
+            await RunAsync(old.Master, "CREATE DATABASE shop");
+            await CreateAsync("app", "main");
+            await CreateAsync("stolen", "main");
+            await CreateAsync("old_tenant", "shop");
+            await old.Master.StopAsync();
+            old.Master.Start(Options);
+            await old.WaitUntilAsync("there is a backup", async () => Tars.Length > 0 && await old.Master.IsReadyAsync());
+
+            (await old.Master.DeleteAsync("/tokens/stolen")).IsOk.Should().BeTrue();
+            await RunAsync(old.Master, "DROP DATABASE shop");
+            await RunAsync(old.Master, "CREATE DATABASE shop");
+            await CreateAsync("new_tenant", "shop");
+            await old.WaitUntilArchivedAsync((await RunAsync(old.Master, "CREATE TABLE t(a)")).Index);
+
+            async Task CreateAsync(string name, string database) =>
+                tokens[name] = (
+                    await old.Master.PostAsync("/tokens", $$"""{"name":"{{name}}","role":"read","databases":["{{database}}"]}""")
+                )
+                    .Json.GetProperty("token")
+                    .GetString()!;
+        }
+
+        (await File.ReadAllTextAsync(Tars.Single())).Should().Contain("old_tenant").And.NotContainAny(tokens.Values);
+        await ShouldAcceptOnlyAsync(Options[2..], "admin", "app", "new_tenant");
+        await ShouldAcceptOnlyAsync([], "admin", "app", "stolen", "old_tenant");
+
+        async Task ShouldAcceptOnlyAsync(string[] archive, params string[] valid)
+        {
+            await using var cluster = ProcessCluster.Create(
+                0,
+                _ => [.. archive, "--restore-from", Backups],
+                _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = NewFirst }
+            );
+            cluster.StartAll();
+            await cluster.WaitUntilReadyAsync();
+            await Wait.ForAsync(() => cluster.Logs.Should().Contain("Tokens that were revoked later are valid again"));
+            foreach (var (name, token) in tokens.Append(new("initial", NewFirst)))
+            {
+                cluster.Master.Authenticate(token);
+                (await cluster.Master.GetAsync("/databases"))
+                    .Status.Should()
+                    .Be(name == "initial" || valid.Contains(name) ? 200 : 401, name);
+            }
+        }
+    }
+
+    [Fact]
     public async Task Time_between_the_last_write_and_an_orderly_stop_is_restored()
     {
         string time;

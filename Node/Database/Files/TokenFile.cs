@@ -1,0 +1,81 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
+
+namespace DistDb.Node.Database.Files;
+
+/// <summary>
+/// The tokens in a backup of all databases, as of the same log entry. The file is a JSON array with the fields of
+/// <see cref="StoredToken"/>. Like the cluster, it has only the hashes, so a backup reveals no token.
+/// </summary>
+internal static partial class TokenFile
+{
+    /// <summary>The file's name in a backup's archive and folder. No database can have it.</summary>
+    public const string Name = "tokens.json";
+
+    /// <summary>The end of the year 9999, after which .NET has no dates.</summary>
+    private const long TimeMsMax = 253_402_300_800_000;
+
+    /// <summary>Creates or replaces the file in a folder.</summary>
+    /// <exception cref="IOException">The disk failed, or is full.</exception>
+    public static void Write(string folder, TokenSet tokens)
+    {
+        Row[] rows = [.. tokens.All.Select(t => new Row(t.Name, TokenRoles.NameOf(t.Role), t.Databases, t.CreatedMs, t.ExpiresMs, t.Hash))];
+        using var file = new CountedFile(Path.Combine(folder, Name));
+        JsonSerializer.Serialize(file, rows, Json.Default.RowArray);
+    }
+
+    /// <summary>Reads the file in a folder; null if there is none, as in backups of version 0.3.</summary>
+    /// <exception cref="InvalidDataException">The file is invalid.</exception>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static TokenSet? Read(string folder)
+    {
+        var path = Path.Combine(folder, Name);
+        if (!File.Exists(path))
+        {
+            return null;
+        }
+
+        try
+        {
+            var rows = JsonSerializer.Deserialize(File.ReadAllBytes(path), Json.Default.RowArray) ?? throw Invalid("it is null");
+            return TokenSet.Empty.With(rows.Select(Check));
+        }
+        catch (JsonException e)
+        {
+            throw Invalid(e.Message.TrimEnd('.'));
+        }
+    }
+
+    /// <summary>Checks a token before it enters the log, where an invalid one would stop every node that applies it.</summary>
+    private static StoredToken Check(Row? row) =>
+        row is { Name.Length: > 0, Sha256.Length: CreateTokenOperation.HashBytes }
+        && TokenRoles.Find(row.Role) is { } role
+        && row is { CreatedMs: >= 0 and < TimeMsMax, ExpiresMs: null or < TimeMsMax }
+        && !(row.ExpiresMs <= row.CreatedMs)
+        && row.Databases.All(name => DatabaseName.TryParse(name ?? "", out var parsed) && parsed.Value == name)
+            ? new(row.Name, role, row.Databases, row.CreatedMs, row.ExpiresMs, row.Sha256)
+            : throw Invalid($"the token \"{row?.Name}\" has a wrong field");
+
+    private static InvalidDataException Invalid(string reason) => new($"{Name} in the backup is invalid: {reason}.");
+
+    private sealed record Row(
+        string Name,
+        string Role,
+        IReadOnlyList<string> Databases,
+        long CreatedMs,
+        long? ExpiresMs,
+        ReadOnlyMemory<byte> Sha256
+    );
+
+    [JsonSourceGenerationOptions(
+        PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower,
+        RespectNullableAnnotations = true,
+        RespectRequiredConstructorParameters = true,
+        WriteIndented = true
+    )]
+    [JsonSerializable(typeof(Row[]))]
+    private sealed partial class Json : JsonSerializerContext;
+}
