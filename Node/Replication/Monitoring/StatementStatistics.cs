@@ -32,6 +32,12 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
     /// <summary>An entry needs at most 9 KB. Above this number, the tenth with the least total time is removed.</summary>
     public const int CountMax = 1000;
 
+    /// <summary>
+    /// The comment at the start of the queries that the console and the tools send for themselves. They are not counted, because they would
+    /// bury the statements of the applications.
+    /// </summary>
+    public const string OwnPrefix = "/* distdb */ ";
+
     /// <summary>Different statements of a write beyond this number are not part of its text.</summary>
     private const int StatementsMax = 10;
 
@@ -45,8 +51,14 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
     private readonly Lock _addLock = new();
     private long _loggedAt;
 
-    /// <summary>Counts a call.</summary>
-    public void Add(DatabaseId database, string sql, StatementCall call) => AddNormalized(database, Normalize(sql), call);
+    /// <summary>Counts a call, unless it begins with the <see cref="OwnPrefix"/>.</summary>
+    public void Add(DatabaseId database, string sql, StatementCall call)
+    {
+        if (!sql.StartsWith(OwnPrefix, StringComparison.Ordinal))
+        {
+            AddNormalized(database, Normalize(sql), call);
+        }
+    }
 
     /// <summary>Counts a write. Its statements count as one, because they share their wait and their commit.</summary>
     public void Add(DatabaseId database, IReadOnlyList<Statement> statements, StatementCall call)
@@ -126,6 +138,7 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
     {
         private readonly Lock _lock = new();
         private readonly long[] _histogram = new long[StatementTotals.BucketCount];
+        private TimeSpan _max;
         private long _rows;
         private long _scannedRows;
         private long _errors;
@@ -140,6 +153,7 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
             {
                 _histogram[bucket]++;
                 Ticks += call.Time.Ticks;
+                _max = call.Time > _max ? call.Time : _max;
                 _rows += call.Rows;
                 _scannedRows += call.ScannedRows;
                 _errors += call.Failure is null ? 0 : 1;
@@ -154,7 +168,8 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
                 var histogram = _histogram[..(Array.FindLastIndex(_histogram, count => count > 0) + 1)];
                 return new(database, sql, histogram.Sum(), new TimeSpan(Ticks).TotalMilliseconds, _rows, _scannedRows, _errors, _conflicts)
                 {
-                    P99Ms = StatementTotals.P99MsOf(histogram),
+                    P99Ms = StatementTotals.P99MsOf(histogram, _max.TotalMilliseconds),
+                    MaxMs = Math.Round(_max.TotalMilliseconds, 3),
                     Histogram = histogram,
                 };
             }

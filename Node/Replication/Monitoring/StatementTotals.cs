@@ -29,6 +29,9 @@ internal sealed record StatementTotals(
     /// <summary>The 99th percentile of a call's time.</summary>
     public double P99Ms { get; init; }
 
+    /// <summary>The time of the slowest call.</summary>
+    public double MaxMs { get; init; }
+
     /// <summary>The calls in each bucket, to combine the percentiles of nodes; null afterwards.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<long>? Histogram { get; init; }
@@ -37,7 +40,8 @@ internal sealed record StatementTotals(
         Math.Min((int)Math.Ceiling(BucketsPerDoubling * Math.Log2(Math.Max(1, time.TotalMicroseconds))), BucketCount - 1);
 
     /// <summary>The upper end of the bucket that has the 99th percentile, in milliseconds.</summary>
-    public static double P99MsOf(IReadOnlyList<long> histogram)
+    /// <param name="maxMs">The time of the slowest call, which the result never exceeds.</param>
+    public static double P99MsOf(IReadOnlyList<long> histogram, double maxMs)
     {
         var (bucket, above) = (histogram.Count - 1, histogram.Sum() / 100);
         while (bucket > 0 && (above -= histogram[bucket]) >= 0)
@@ -45,7 +49,7 @@ internal sealed record StatementTotals(
             bucket--;
         }
 
-        return Math.Round(Math.Pow(2, bucket / BucketsPerDoubling) / 1000, 3);
+        return Math.Round(Math.Min(Math.Pow(2, bucket / BucketsPerDoubling) / 1000, maxMs), 3);
     }
 
     /// <summary>Adds up the totals of several nodes, and sorts them by their time, the highest first.</summary>
@@ -63,9 +67,11 @@ internal sealed record StatementTotals(
                 same.Sum(one => one.Conflicts)
             )
             {
-                P99Ms = P99MsOf([
-                    .. Enumerable.Range(0, BucketCount).Select(i => same.Sum(one => one.Histogram?.ElementAtOrDefault(i) ?? 0)),
-                ]),
+                P99Ms = P99MsOf(
+                    [.. Enumerable.Range(0, BucketCount).Select(i => same.Sum(one => one.Histogram?.ElementAtOrDefault(i) ?? 0))],
+                    same.Max(one => one.MaxMs)
+                ),
+                MaxMs = same.Max(one => one.MaxMs),
             })
             .OrderByDescending(one => one.TotalMs);
 }

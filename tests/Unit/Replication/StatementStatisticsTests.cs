@@ -43,9 +43,29 @@ public sealed class StatementStatisticsTests
 
         var totals = StatementTotals.Merge([.. _statistics.List(_ => true), .. other.List(_ => true)]).Single();
 
-        (totals with { P99Ms = 0 }).Should().Be(new StatementTotals("main", "SELECT ?", 200, 497, 200, 500, Errors: 3, Conflicts: 1));
+        (totals with { P99Ms = 0, MaxMs = 0 })
+            .Should()
+            .Be(new StatementTotals("main", "SELECT ?", 200, 497, 200, 500, Errors: 3, Conflicts: 1));
         totals.P99Ms.Should().BeInRange(100, 119);
         _statistics.List(_ => true).Single().P99Ms.Should().BeInRange(1, 1.19);
+    }
+
+    [Fact]
+    public void The_percentile_is_never_above_the_slowest_call()
+    {
+        _statistics.Add(new("main"), "SELECT 1", Call(286));
+
+        _statistics.List(_ => true).Single().P99Ms.Should().Be(286);
+        StatementTotals.Merge(_statistics.List(_ => true)).Single().P99Ms.Should().Be(286);
+    }
+
+    [Fact]
+    public void Queries_of_the_console_and_the_tools_are_not_counted()
+    {
+        _statistics.Add(new("main"), "/* distdb */ SELECT name FROM sqlite_master", Call(1));
+        _statistics.Add(new("main"), "/* shop */ SELECT a FROM t", Call(1));
+
+        _statistics.List(_ => true).Select(totals => totals.Sql).Should().Equal("SELECT a FROM t");
     }
 
     [Fact]

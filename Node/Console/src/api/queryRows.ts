@@ -7,7 +7,12 @@ interface QueryOptions {
   timeoutMs?: number
 }
 
-/** Runs a query on the connected node and returns all rows. */
+/** Marks a query that the console sends for itself, so that the statement statistics leave it out. */
+export function ownQuery(query: string): string {
+  return `/* distdb */ ${query}`
+}
+
+/** Runs one of the console's own queries on the connected node and returns all rows. */
 export async function queryRows(
   connection: Connection,
   database: string,
@@ -15,7 +20,7 @@ export async function queryRows(
   signal: AbortSignal,
   { params, timeoutMs }: QueryOptions = {},
 ): Promise<SqlValue[][]> {
-  const body = { command: 'query', database, query, params, timeout_ms: timeoutMs }
+  const body = { command: 'query', database, query: ownQuery(query), params, timeout_ms: timeoutMs }
   const { rows } = await connection.request<RowsAnswer>('/query', { method: 'POST', body, signal })
   return rows
 }

@@ -1,6 +1,7 @@
 import { useSyncExternalStore } from 'react'
 import { type Connection, longTimeoutMs } from '../api/connection'
 import { ApiError } from '../api/errors'
+import { ownQuery } from '../api/queryRows'
 
 let round = 0
 const listeners = new Set<() => void>()
@@ -17,7 +18,7 @@ export async function showSchemaChange(connection: Connection, database: string,
     // A read waits only for the entries of its own database.
     await connection.request('/query', {
       method: 'POST',
-      body: { command: 'query', database, query: 'SELECT 1', min_index: index, timeout_ms: longTimeoutMs },
+      body: { command: 'query', database, query: ownQuery('SELECT 1'), min_index: index, timeout_ms: longTimeoutMs },
       isLong: true,
     })
   } catch (error) {

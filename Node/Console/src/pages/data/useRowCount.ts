@@ -2,6 +2,7 @@ import { notifications } from '@mantine/notifications'
 import { useEffect, useState } from 'react'
 import { describe } from '../../api/errors'
 import { parseJson, toJson } from '../../api/json'
+import { ownQuery } from '../../api/queryRows'
 import type { RowsAnswer, SqlValue } from '../../api/types'
 import { quoteName } from '../../components/sqlValues'
 import { useConnection } from '../../state/cluster'
@@ -81,5 +82,6 @@ function countOf(table: string, condition: Condition): { query: string; params: 
       return operator === 'contains' ? `instr(lower(${name}), lower(?)) > 0` : `${name} ${symbols[operator]} ?`
     }),
   )
-  return { query: `SELECT count(*) FROM ${quoteName(table)}${terms.length > 0 ? ` WHERE ${terms.join(' AND ')}` : ''}`, params }
+  const where = terms.length > 0 ? ` WHERE ${terms.join(' AND ')}` : ''
+  return { query: ownQuery(`SELECT count(*) FROM ${quoteName(table)}${where}`), params }
 }

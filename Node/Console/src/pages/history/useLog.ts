@@ -1,5 +1,6 @@
 import { useCallback, useEffect, useRef, useState } from 'react'
 import type { Connection } from '../../api/connection'
+import { ownQuery } from '../../api/queryRows'
 import type { SqlValue } from '../../api/types'
 import { useClusterValue, useConnection } from '../../state/cluster'
 import { conditionsOf, type LogFilters } from './filters'
@@ -114,7 +115,7 @@ async function ask(
   const body = {
     command: 'query',
     database: 'history_query',
-    query: `SELECT * FROM queries ${where}ORDER BY id DESC LIMIT ${chunk}`,
+    query: ownQuery(`SELECT * FROM queries ${where}ORDER BY id DESC LIMIT ${chunk}`),
     params: [...params, ...more.map(([, value]) => value)],
   }
   const { rows } = await connection.request<{ rows: LogEntry[] }>('/query?objects', { method: 'POST', body, ...(signal && { signal }) })

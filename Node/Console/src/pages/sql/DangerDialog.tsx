@@ -1,6 +1,7 @@
 import { Stack, Text } from '@mantine/core'
 import { useEffect, useState } from 'react'
 import { describe } from '../../api/errors'
+import { ownQuery } from '../../api/queryRows'
 import type { RowsAnswer } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { rowsText } from '../../format'
@@ -30,7 +31,12 @@ export function DangerDialog({ dangers, target, onConfirm, onClose }: DangerDial
       try {
         const { rows } = await connection.request<RowsAnswer>('/query', {
           method: 'POST',
-          body: { command: 'query', query: countQuery, database: database ?? target.database, consistency: target.consistency },
+          body: {
+            command: 'query',
+            query: ownQuery(countQuery),
+            database: database ?? target.database,
+            consistency: target.consistency,
+          },
           signal: abort.signal,
           ...(target.base !== null && { base: target.base }),
         })

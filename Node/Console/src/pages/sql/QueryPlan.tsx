@@ -1,5 +1,6 @@
 import { Alert, Text } from '@mantine/core'
 import { useEffect, useState } from 'react'
+import { ownQuery } from '../../api/queryRows'
 import type { RowsAnswer } from '../../api/types'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { useConnection } from '../../state/cluster'
@@ -11,7 +12,7 @@ export function QueryPlan({ statement: { statement, params }, target }: { statem
   const connection = useConnection()
   const [steps, setSteps] = useState<readonly PlanStep[] | null>(null)
   const [error, setError] = useState<unknown>(null)
-  const query = `EXPLAIN QUERY PLAN ${statement.text}`
+  const query = ownQuery(`EXPLAIN QUERY PLAN ${statement.text}`)
   useEffect(() => {
     const abort = new AbortController()
     connection
