@@ -526,7 +526,7 @@ internal static partial class NodeHost
             provider.GetRequiredService<ClusterNode>(),
             CertificateExpiryOf(provider.GetRequiredService<TlsStore>()),
             provider.GetRequiredService<MetricStore>().Instruments,
-            settings.DescribeCommon(),
+            settings.DescribeMachine(),
             settings.Replication.Runtime.Time
         ));
         services.AddSingleton<StatusBuilder>();

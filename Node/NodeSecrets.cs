@@ -15,6 +15,9 @@ internal sealed record NodeSecrets(
     /// <summary>The file with the cluster secrets, which is loaded again when it changes; null if they have another source.</summary>
     public string? ClusterSecretFile { get; init; }
 
+    /// <summary>The file with the initial token; null if it has another source.</summary>
+    public string? InitialTokenFile => Path.IsPathRooted(InitialTokenSource) ? InitialTokenSource : null;
+
     /// <summary>Whether the node has generated the initial token, so that the operator does not know it yet.</summary>
     public bool IsTokenGenerated { get; init; }
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Status;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -64,6 +65,14 @@ internal sealed record NodeSettings
 
     /// <summary>Whether the node accepts only https, from clients and peers.</summary>
     public bool HasTls => Tls.Certificate is not null;
+
+    /// <summary>What <c>distdb doctor</c> checks of these settings.</summary>
+    public MachineSettings DescribeMachine()
+    {
+        var backupKey = (Backups?.Keys ?? Replication.Log.Archive?.Keys)?.Path;
+        string?[] secrets = [Secrets.ClusterSecretFile, Secrets.InitialTokenFile, Tls.Files.Key, backupKey];
+        return new(DescribeCommon(), OpensPort && !Location.IsLoopback, HasBackupKey: backupKey is not null, [.. secrets.OfType<string>()]);
+    }
 
     /// <summary>
     /// The settings that must be equal on all nodes, by their options. Those without an effect on this node are left out. Extensions are

@@ -31,6 +31,27 @@ internal static class PrivateFiles
         }
     }
 
+    /// <summary>Whether every user of the machine can read a file. Always false on Windows, whose permissions are not checked.</summary>
+    /// <exception cref="IOException">The file does not exist.</exception>
+    /// <exception cref="UnauthorizedAccessException">One of its folders is closed to this process.</exception>
+    public static bool IsReadableByAll(string path)
+    {
+        if (OperatingSystem.IsWindows() || !File.GetUnixFileMode(path).HasFlag(UnixFileMode.OtherRead))
+        {
+            return false;
+        }
+
+        // One closed folder on the way protects it.
+        var file = new FileInfo(path);
+        var folder = (file.ResolveLinkTarget(returnFinalTarget: true) as FileInfo ?? file).Directory;
+        while (folder is not null && folder.UnixFileMode.HasFlag(UnixFileMode.OtherExecute))
+        {
+            folder = folder.Parent;
+        }
+
+        return folder is null;
+    }
+
     /// <summary>Opens a file for writing.</summary>
     /// <exception cref="IOException">It cannot be opened.</exception>
     /// <exception cref="UnauthorizedAccessException">It cannot be opened.</exception>

@@ -17,7 +17,7 @@ internal static class DoctorTool
             """
             Check all nodes, their machines and their configuration, and show how to solve problems
 
-            Exits with 1 if there is a problem.
+            Exits with 1 if there is a problem, but not for a warning.
 
             Examples:
               distdb doctor
@@ -42,7 +42,7 @@ internal static class DoctorTool
                     Show(ToolConsole.Create(output), checks);
                 }
 
-                return checks.All(check => check.Ok) ? ExitCode.Success : ExitCode.Failure;
+                return checks.All(check => check.Ok || check.IsWarning) ? ExitCode.Success : ExitCode.Failure;
             }
         );
         return command;
@@ -52,10 +52,11 @@ internal static class DoctorTool
     {
         foreach (var check in checks)
         {
-            console.Line(
-                $"{(check.Ok ? "ok     " : "PROBLEM")} {check.Name, -12} {check.Detail} {check.Advice}".TrimEnd(),
-                new(check.Ok ? Color.Green : Color.Red)
-            );
+            var (state, color) =
+                check.Ok ? ("ok", Color.Green)
+                : check.IsWarning ? ("warning", Color.Yellow)
+                : ("PROBLEM", Color.Red);
+            console.Line($"{state, -7} {check.Name, -16} {check.Detail} {check.Advice}".TrimEnd(), new(color));
         }
     }
 }

@@ -64,6 +64,7 @@ internal static class BackupTool
                 if (parsed.GetValue(to) is "-")
                 {
                     using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);
+                    await WarnIfPlainAsync(cluster, keys, parsed.InvocationConfiguration.Error, cancellation);
                     await using var output = Console.OpenStandardOutput();
 
                     // Output already written to stdout cannot be taken back, so do not fail over to another node.
@@ -120,6 +121,7 @@ internal static class BackupTool
     )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);
+        await WarnIfPlainAsync(cluster, download.Keys, error, cancellation);
         try
         {
             return await TransferProgress.ShowAsync(error, $"Backing up {database ?? "all databases"}", progress => cluster.SendAsync(
@@ -149,6 +151,27 @@ internal static class BackupTool
             throw new ToolException(
                 $"{e.Message} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",
                 ExitCode.Failure
+            );
+        }
+    }
+
+    /// <summary>An operator who has given the nodes a key may assume that it encrypts every backup, but downloads are plain.</summary>
+    private static async Task WarnIfPlainAsync(
+        ClusterConnection cluster,
+        BackupKeys? keys,
+        TextWriter error,
+        CancellationToken cancellation
+    )
+    {
+        if (
+            keys is null
+            && await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation)
+                is { Machine.HasBackupKey: true }
+        )
+        {
+            await error.WriteLineAsync(
+                "Warning: this backup is not encrypted, although the cluster encrypts its own. To encrypt it, run distdb backup with "
+                    + "--backup-key-file."
             );
         }
     }

@@ -19,6 +19,9 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
 {
     private const int BufferBytes = 128 << 10;
 
+    /// <summary>The keys that encrypt the file; null for none.</summary>
+    public BackupKeys? Keys => keys;
+
     /// <summary>Saves the backup. After an interrupted download, call this again to start over.</summary>
     /// <param name="response">The node's response headers.</param>
     /// <param name="onProgress">Called with the bytes received and the total, if known.</param>

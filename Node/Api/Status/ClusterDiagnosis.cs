@@ -7,7 +7,11 @@ namespace DistDb.Node.Api.Status;
 /// <summary>The result of a check.</summary>
 /// <param name="Ok">Whether there is no problem.</param>
 /// <param name="Advice">What to do; null if there is no problem.</param>
-internal sealed record Diagnosis(string Name, bool Ok, string Detail, string? Advice);
+internal sealed record Diagnosis(string Name, bool Ok, string Detail, string? Advice)
+{
+    /// <summary>Whether the problem is only a risk, which the operator may have accepted. The cluster works.</summary>
+    public bool IsWarning { get; init; }
+}
 
 /// <summary>
 /// Checks the status of a cluster, for <c>distdb doctor</c> and the console. The limits are so wide that a healthy cluster on a laptop has
@@ -37,7 +41,8 @@ internal static class ClusterDiagnosis
     /// <summary>More than the age of a node's last report.</summary>
     private static readonly TimeSpan _clockSkewMax = TimeSpan.FromSeconds(5);
 
-    private static readonly TimeSpan _certificateRestMin = TimeSpan.FromDays(7);
+    /// <summary>Enough time to replace a certificate or a token.</summary>
+    private static readonly TimeSpan _validityMin = TimeSpan.FromDays(7);
 
     /// <summary>A scheduled backup may take this long, or wait for a node that has just started.</summary>
     private static readonly TimeSpan _backupDelayMax = TimeSpan.FromMinutes(15);
@@ -127,12 +132,34 @@ internal static class ClusterDiagnosis
                 "certificates",
                 nodes,
                 n =>
-                    n.Machine is { CertificateExpiresAt: { } end, Time: var now } && end - now < _certificateRestMin
+                    n.Machine is { CertificateExpiresAt: { } end, Time: var now } && end - now < _validityMin
                         ? Text($"has a certificate that expires at {end.UtcDateTime:u}")
                         : null,
                 "No certificate expires within a week.",
                 "Replace the certificate and its key; no restart is required."
             ),
+            Warn(
+                Check(
+                    "encryption",
+                    nodes,
+                    n => n.Machine is { IsOnNetwork: true, CertificateExpiresAt: null } ? "is on a network without TLS" : null,
+                    "No node is on a network without TLS.",
+                    "Tokens and data can be intercepted. Start the nodes with --cert, --key and --ca; see docs/security.md."
+                )
+            ),
+            Warn(
+                Check(
+                    "secrets",
+                    nodes,
+                    n =>
+                        n.Machine?.ReadableSecrets is [_, ..] paths
+                            ? $"lets every user of its machine read {string.Join(", ", paths)}"
+                            : null,
+                    "No file with a secret is readable by all users.",
+                    "Run chmod o-rwx on these files. Change the secrets if others may have read them."
+                )
+            ),
+            Tokens(nodes),
             Settings(nodes),
             Backups(nodes),
             Archive(nodes),
@@ -239,7 +266,32 @@ internal static class ClusterDiagnosis
             : new("clocks", Ok: true, "The clocks agree.", null);
     }
 
+    private static Diagnosis Tokens(NodeStatus[] nodes) =>
+        nodes.Select(n => n.Machine).Where(m => m?.TokenExpiresAt - m?.Time < _validityMin).Min(m => m!.TokenExpiresAt) is { } end
+            ? Warn(
+                new(
+                    "tokens",
+                    Ok: false,
+                    Text($"A token expires at {end.UtcDateTime:u}."),
+                    "Find it with distdb token list, and give its clients a new one."
+                )
+            )
+            : new("tokens", Ok: true, "No token expires within a week.", null);
+
+    /// <summary>A cluster that only its own machine can reach is most likely a developer's, which needs no backups.</summary>
     private static Diagnosis Backups(NodeStatus[] nodes) =>
+        nodes.All(n => n.Backups is null) && nodes.Any(n => n.Machine is { IsOnNetwork: true })
+            ? Warn(
+                new(
+                    "backups",
+                    Ok: false,
+                    "No backups are scheduled.",
+                    "Replicas do not help after a wrong DELETE, because all execute it. Start the nodes with --backup-to and --archive."
+                )
+            )
+            : ScheduledBackups(nodes);
+
+    private static Diagnosis ScheduledBackups(NodeStatus[] nodes) =>
         Check(
             "backups",
             nodes,
@@ -276,6 +328,8 @@ internal static class ClusterDiagnosis
             nodes.All(n => n.Archive is null) ? "The log is not archived (--archive)." : "No archive is failing or late.",
             "Check the target, its credentials and its free space. Until then, nodes keep the entries on their own disks."
         );
+
+    private static Diagnosis Warn(Diagnosis check) => check with { IsWarning = !check.Ok };
 
     /// <summary>Reports all nodes with a problem in one result. The same problem of several nodes is described once.</summary>
     private static Diagnosis Check(string name, NodeStatus[] nodes, Func<NodeStatus, string?> problemOf, string good, string advice)

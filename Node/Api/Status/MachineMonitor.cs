@@ -1,3 +1,4 @@
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Telemetry;
@@ -8,12 +9,11 @@ namespace DistDb.Node.Api.Status;
 /// <param name="node">Has the disk and the databases.</param>
 /// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>
 /// <param name="instruments">The durations of disk syncs.</param>
-/// <param name="settings">See <see cref="MachineStatus.Settings"/>.</param>
 internal sealed class MachineMonitor(
     ClusterNode node,
     Func<DateTimeOffset?> certificateExpiresAt,
     NodeInstruments instruments,
-    IReadOnlyDictionary<string, string> settings,
+    MachineSettings settings,
     TimeProvider time
 )
 {
@@ -23,6 +23,7 @@ internal sealed class MachineMonitor(
     private readonly Lock _lock = new();
     private MachineStatus? _last;
     private long _readAt;
+    private (TokenSet? Tokens, DateTimeOffset? At) _expiry;
 
     /// <summary>The current state. Some values can be a few seconds old.</summary>
     public MachineStatus Current
@@ -44,6 +45,7 @@ internal sealed class MachineMonitor(
                     IsDiskStalled = room.IsStalled,
                     Time = time.GetUtcNow(),
                     LogSyncMs = instruments.LogSyncMs,
+                    TokenExpiresAt = FindTokenExpiry(time.GetUtcNow()),
                 };
             }
         }
@@ -60,8 +62,24 @@ internal sealed class MachineMonitor(
             CertificateExpiresAt = certificateExpiresAt(),
             DatabaseBytes = node.DatabaseBytes,
             LargestWalBytes = node.Storage.LargestWalBytes,
-            Settings = settings,
+            Settings = settings.Common,
+            IsOnNetwork = settings.IsOnNetwork,
+            HasBackupKey = settings.HasBackupKey,
+            ReadableSecrets = [.. settings.SecretFiles.Where(path => Try<bool>(() => PrivateFiles.IsReadableByAll(path)) == true)],
         };
+
+    /// <summary>When the next token expires. There may be thousands, so they are searched only after a change or an expiry.</summary>
+    private DateTimeOffset? FindTokenExpiry(DateTimeOffset now)
+    {
+        var tokens = node.Tokens;
+        if (tokens != _expiry.Tokens || _expiry.At <= now)
+        {
+            var ms = tokens?.All.Where(token => !token.HasExpired(now)).Min(token => token.ExpiresMs);
+            _expiry = (tokens, ms is null ? null : DateTimeOffset.FromUnixTimeMilliseconds(ms.Value));
+        }
+
+        return _expiry.At;
+    }
 
     /// <summary>Null if the operating system does not provide the value.</summary>
     private static T? Try<T>(Func<T?> read)

@@ -35,4 +35,16 @@ internal sealed record MachineStatus
 
     /// <summary>The node's values of the options that must be equal on all nodes that report them; null if unknown.</summary>
     public IReadOnlyDictionary<string, string>? Settings { get; init; }
+
+    /// <summary>Whether the node listens on an address that other machines can reach.</summary>
+    public bool IsOnNetwork { get; init; }
+
+    /// <summary>Whether the node encrypts its scheduled backups or its archived log.</summary>
+    public bool HasBackupKey { get; init; }
+
+    /// <summary>The paths of the node's secrets that every user of its machine can read; null if unknown.</summary>
+    public IReadOnlyList<string>? ReadableSecrets { get; init; }
+
+    /// <summary>When the next token expires, in UTC; null if none will.</summary>
+    public DateTimeOffset? TokenExpiresAt { get; init; }
 }

@@ -41,6 +41,42 @@ public sealed class ClusterDiagnosisTests
         ShouldReport(_good, "versions", "1.0 and 2.0", n => n with { Versions = n.Versions with { Distdb = "2.0" } });
     }
 
+    [Fact]
+    public void Risks_are_warnings()
+    {
+        var onNetwork = _good with { IsOnNetwork = true };
+        MachineStatus[] risks =
+        [
+            onNetwork with
+            {
+                CertificateExpiresAt = null,
+            },
+            _good with
+            {
+                ReadableSecrets = ["/etc/distdb/node.key"],
+            },
+            _good with
+            {
+                TokenExpiresAt = _now.AddDays(6),
+            },
+        ];
+        var withoutBackups = Cluster(Node(0, onNetwork) with { Backups = null }).Checks.Where(check => !check.Ok);
+
+        risks
+            .SelectMany(machine => Problems(machine))
+            .Concat(withoutBackups)
+            .Select(check => (check.Name, check.IsWarning, check.Detail))
+            .Should()
+            .Equal(
+                ("encryption", true, "Node 1 is on a network without TLS."),
+                ("secrets", true, "Node 1 lets every user of its machine read /etc/distdb/node.key."),
+                ("tokens", true, "A token expires at 2026-05-07 12:00:00Z."),
+                ("backups", true, "No backups are scheduled.")
+            );
+        Problems(onNetwork with { TokenExpiresAt = _now.AddDays(8) }).Should().BeEmpty();
+        Cluster(Node(0, _good with { CertificateExpiresAt = null }) with { Backups = null }).Checks.Should().OnlyContain(check => check.Ok);
+    }
+
     [Theory]
     [InlineData("differs", "differences between the replicas of \"shop\"")]
     [InlineData("no_majority", "a tie between the replicas of \"shop\"")]

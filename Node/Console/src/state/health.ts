@@ -33,9 +33,9 @@ export function lagOf(member: Member, cluster: ClusterStatus): number | null {
   return member.status === null ? null : Math.max(0, commitIndexOf(cluster) - member.status.applied_index)
 }
 
-/** The checks that have found a problem. The node runs them; `distdb doctor` shows the same. */
+/** The checks that have found a problem, without warnings. The node runs them; `distdb doctor` shows the same. */
 export function problemsOf(cluster: ClusterStatus | null): Diagnosis[] {
-  return cluster?.checks.filter(check => !check.ok) ?? []
+  return cluster?.checks.filter(check => !check.ok && !check.is_warning) ?? []
 }
 
 const problemTitles: Record<string, string> = {

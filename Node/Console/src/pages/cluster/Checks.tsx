@@ -48,18 +48,18 @@ export function Checks({ cluster }: { cluster: ClusterStatus }) {
       }
     >
       <ScrollTable label="All checks" columns={['Check', 'State', 'Result']}>
-        {cluster.checks.map(({ name, ok, detail }) => (
+        {cluster.checks.map(({ name, ok, is_warning, detail, advice }) => (
           <Table.Tr key={name}>
             <Table.Td data-label="Check" fw={600}>
               {name}
             </Table.Td>
             <Table.Td data-label="State">
               <span className="with-dot">
-                <NodeDot health={ok ? 'good' : 'bad'} /> {ok ? 'ok' : 'problem'}
+                <NodeDot health={ok ? 'good' : is_warning ? 'warn' : 'bad'} /> {ok ? 'ok' : is_warning ? 'warning' : 'problem'}
               </span>
             </Table.Td>
             <Table.Td data-label="Result" className="prose">
-              {detail}
+              {is_warning ? `${detail} ${advice}` : detail}
             </Table.Td>
           </Table.Tr>
         ))}
