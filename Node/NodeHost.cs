@@ -17,6 +17,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Native;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.ObjectStorage;
 using DistDb.Node.Platform;
 using DistDb.Node.Recovery;
@@ -461,8 +462,15 @@ internal static partial class NodeHost
         services.AddSingleton(_ => new NodeInstruments());
         services.AddSingleton<MetricStore>();
         services.AddSingleton<NodeGauges>();
+        services.AddSingleton(provider => new TokenUses(TokensOf(provider), settings.Replication.Runtime.Time));
+        services.AddSingleton(provider => new AuditLog(
+            TokensOf(provider),
+            settings.Replication.Runtime.Time,
+            provider.GetRequiredService<ILogger<AuditLog>>()
+        ));
         services.AddSingleton(provider => new RequestMetrics(
             provider.GetRequiredService<MetricStore>().Instruments,
+            provider.GetRequiredService<AuditLog>(),
             location.Id,
             provider.GetRequiredService<ILogger<RequestMetrics>>()
         ));
@@ -502,6 +510,7 @@ internal static partial class NodeHost
             provider.GetRequiredService<ClusterNode>(),
             provider.GetRequiredService<BrowserGuard>(),
             provider.GetRequiredService<ConnectionLimit>(),
+            provider.GetRequiredService<TokenUses>(),
             SecretsOf(provider),
             location.IsLoopback
         ));
@@ -574,6 +583,12 @@ internal static partial class NodeHost
 
     /// <summary>Must not need the container, because an application's exporter may read gauges after the node was disposed.</summary>
     private static Func<DateTimeOffset?> CertificateExpiryOf(TlsStore tls) => () => tls.Current.Certificate?.NotAfter.ToUniversalTime();
+
+    private static Func<TokenSet?> TokensOf(IServiceProvider provider)
+    {
+        var node = provider.GetRequiredService<ClusterNode>();
+        return () => node.Tokens;
+    }
 
     private static Func<IReadOnlyList<byte[]>> SecretsOf(IServiceProvider provider)
     {

@@ -110,7 +110,7 @@ internal static class TokenTool
                     connection,
                     cluster => cluster.SendAsync(node => cluster.Client.GetTokensAsync(node, cancellation), cancellation),
                     ApiJsonContext.Default.TokensAnswer,
-                    (output, answer, isCsv) => ShowAll(answer).Write(output, isCsv),
+                    ShowAll,
                     cancellation
                 )
         );
@@ -187,12 +187,17 @@ internal static class TokenTool
     private static void ShowNew(TextWriter output, NewTokenAnswer answer, bool isCsv)
     {
         Console.Error.WriteLine($"Token \"{answer.Name}\" created. Save it now: it cannot be displayed again.");
+        foreach (var warning in answer.Warnings)
+        {
+            Console.Error.WriteLine($"Warning: {warning}");
+        }
+
         output.WriteLine(answer.Token);
     }
 
-    private static ToolTable ShowAll(TokensAnswer answer)
+    private static void ShowAll(TextWriter output, TokensAnswer answer, bool isCsv)
     {
-        var table = new ToolTable("name", "role", "databases", "created", "expires");
+        var table = new ToolTable("name", "role", "databases", "created", "expires", "last used");
         foreach (var token in answer.Tokens)
         {
             table.Add(
@@ -202,11 +207,18 @@ internal static class TokenTool
                 Show(token.Created),
                 token.Expires is not { } expires ? "never"
                     : token.Expired ? new ToolCell($"EXPIRED {Show(expires)}", Color.Red)
-                    : Show(expires)
+                    : Show(expires),
+                token.LastUsed is { } used ? Show(used)
+                    : token.Created >= answer.UsesSince && answer.Missing.Count == 0 ? "never"
+                    : $"not since {Show(answer.UsesSince)}"
             );
         }
 
-        return table;
+        table.Write(output, isCsv);
+        foreach (var node in answer.Missing)
+        {
+            Console.Error.WriteLine($"Warning: uses on node {node.Node} are not included. {node.Detail}");
+        }
     }
 
     private static string Show(DateTimeOffset time) => time.ToString("u", CultureInfo.InvariantCulture);

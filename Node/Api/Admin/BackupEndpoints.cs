@@ -37,8 +37,8 @@ internal static class BackupEndpoints
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/backup", GetAllAsync).Needs(TokenRole.Admin, IsLocal);
-        routes.MapGet("/backup/{database}", GetAsync).Needs(TokenRole.Admin, IsLocal);
+        routes.MapGet("/backup", GetAllAsync).Needs(TokenRole.Admin, IsLocal).IsAudited();
+        routes.MapGet("/backup/{database}", GetAsync).Needs(TokenRole.Admin, IsLocal).IsAudited();
         routes.MapPost("/restore/{database}", RestoreAsync).Needs(TokenRole.Admin);
         routes.MapGet("/backups", ListAsync).Needs(TokenRole.Admin);
         routes.MapPost("/backups/restore", RestoreStoredAsync).Needs(TokenRole.Admin);

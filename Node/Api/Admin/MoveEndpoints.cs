@@ -20,7 +20,7 @@ internal static class MoveEndpoints
     {
         routes.MapGet("/moves/{database}", GetAsync).Needs(TokenRole.Admin);
         routes.MapPost("/moves/{database}", StepAsync).Needs(TokenRole.Admin);
-        routes.MapGet("/moves/{database}/copy", ExportAsync).Needs(TokenRole.Admin);
+        routes.MapGet("/moves/{database}/copy", ExportAsync).Needs(TokenRole.Admin).IsAudited();
         routes.MapPut("/moves/{database}/copy", ImportAsync).Needs(TokenRole.Admin);
     }
 

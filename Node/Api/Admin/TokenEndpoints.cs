@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
@@ -22,30 +23,37 @@ internal static partial class TokenEndpoints
     public static void Map(IEndpointRouteBuilder routes)
     {
         routes.MapPost("/tokens", CreateAsync).Needs(TokenRole.Admin);
-        routes.MapGet("/tokens", List).Needs(TokenRole.Admin);
+        routes.MapGet("/tokens", ListAsync).Needs(TokenRole.Admin);
         routes.MapDelete("/tokens/{name}", RevokeAsync).Needs(TokenRole.Admin);
 
         // Clients without a token must be able to request the first one. If the cluster has tokens, or other machines can reach
         // the node, this requires the cluster secret.
-        routes.MapPost("/tokens/init", InitAsync).IsOpenToAll();
+        routes.MapPost("/tokens/init", InitAsync).IsOpenToAll().IsAudited();
     }
 
-    private static IResult List(ClusterNode node)
+    private static async Task<IResult> ListAsync(HttpContext context, ClusterNode node, TokenUses uses, ClusterPoll poll)
     {
+        var (others, missing) = ClusterPoll.IsLocal(context)
+            ? ([], [])
+            : await poll.GetAsync(context, "/tokens", ApiJsonContext.Default.TokensAnswer).ConfigureAwait(false);
+
+        // A node that is behind may list an earlier token with the same name.
+        var elsewhere = others.SelectMany(other => other.Answer.Tokens).ToLookup(t => (t.Name, t.Created), t => t.LastUsed);
         var now = node.Now;
-        return Results.Json(
-            new TokensAnswer([
-                .. (node.Tokens ?? TokenSet.Empty).All.Select(t => new TokenAnswer(
-                    t.Name,
-                    TokenRoles.NameOf(t.Role),
-                    t.Databases.Count > 0 ? t.Databases : null,
-                    DateTimeOffset.FromUnixTimeMilliseconds(t.CreatedMs),
-                    t.ExpiresMs is { } ms ? DateTimeOffset.FromUnixTimeMilliseconds(ms) : null,
-                    t.HasExpired(now)
-                )),
-            ]),
-            ApiJsonContext.Default.TokensAnswer
-        );
+        var tokens =
+            from token in (node.Tokens ?? TokenSet.Empty).All
+            let created = DateTimeOffset.FromUnixTimeMilliseconds(token.CreatedMs)
+            select new TokenAnswer(
+                token.Name,
+                TokenRoles.NameOf(token.Role),
+                token.Databases.Count > 0 ? token.Databases : null,
+                created,
+                token.ExpiresMs is { } ms ? DateTimeOffset.FromUnixTimeMilliseconds(ms) : null,
+                token.HasExpired(now),
+                elsewhere[(token.Name, created)].Append(uses.LastOf(token)).Max()
+            );
+        var since = others.Select(other => other.Answer.UsesSince).Append(uses.Since).Max();
+        return Results.Json(new TokensAnswer([.. tokens], since, missing), ApiJsonContext.Default.TokensAnswer);
     }
 
     private static async Task<IResult> CreateAsync(HttpContext context, ClusterNode node, ILogger<AccessControl> logger)
@@ -170,7 +178,14 @@ internal static partial class TokenEndpoints
             case WriteResult.Done:
                 var by = ByWhom(context);
                 LogCreated(logger, wanted.Name, wanted.Role, by);
-                return Results.Json(new NewTokenAnswer(token, wanted.Name), ApiJsonContext.Default.NewTokenAnswer);
+
+                // Not an error: a token may be created before its database, or be meant for metrics only.
+                var warnings = wanted
+                    .Databases.Where(name => !node.Databases.Contains(name))
+                    .Select(name =>
+                        $"The database \"{name}\" does not exist. The token will be valid for one that is created with this name."
+                    );
+                return Results.Json(new NewTokenAnswer(token, wanted.Name, [.. warnings]), ApiJsonContext.Default.NewTokenAnswer);
             case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
                 return Problem.ToResult(
                     failure with

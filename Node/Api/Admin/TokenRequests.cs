@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using DistDb.Node.Api.Monitoring;
 
 namespace DistDb.Node.Api.Admin;
 
@@ -13,11 +14,14 @@ internal sealed record TokenRequest(string Name, string Role, IReadOnlyList<stri
 
 /// <summary>The response of <c>POST /tokens</c> and <c>POST /tokens/init</c>.</summary>
 /// <param name="Token">The token. It cannot be shown again.</param>
-internal sealed record NewTokenAnswer(string Token, string Name);
+/// <param name="Warnings">What may be a mistake in the request, as sentences.</param>
+internal sealed record NewTokenAnswer(string Token, string Name, IReadOnlyList<string> Warnings);
 
 /// <summary>The response of <c>GET /tokens</c>.</summary>
 /// <param name="Tokens">All tokens, by name.</param>
-internal sealed record TokensAnswer(IReadOnlyList<TokenAnswer> Tokens);
+/// <param name="UsesSince">The start of the node that has started last. Earlier uses of a token may be forgotten.</param>
+/// <param name="Missing">The nodes that did not respond, and whose uses are not included.</param>
+internal sealed record TokensAnswer(IReadOnlyList<TokenAnswer> Tokens, DateTimeOffset UsesSince, IReadOnlyList<MissingNode> Missing);
 
 /// <summary>Information about a token, without the token itself.</summary>
 /// <param name="Role"><c>read</c>, <c>write</c>, <c>schema</c> or <c>admin</c>.</param>
@@ -25,13 +29,15 @@ internal sealed record TokensAnswer(IReadOnlyList<TokenAnswer> Tokens);
 /// <param name="Created">When it was created.</param>
 /// <param name="Expires">When it expires; null for never.</param>
 /// <param name="Expired">Whether it has expired, by the clock of the node that responds.</param>
+/// <param name="LastUsed">When a node last accepted it; null if none has since its start.</param>
 internal sealed record TokenAnswer(
     string Name,
     string Role,
     IReadOnlyList<string>? Databases,
     DateTimeOffset Created,
     DateTimeOffset? Expires,
-    bool Expired
+    bool Expired,
+    DateTimeOffset? LastUsed
 );
 
 /// <summary>The response of <c>DELETE /tokens/{name}</c>.</summary>

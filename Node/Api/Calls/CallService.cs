@@ -26,6 +26,7 @@ internal sealed partial class CallService(
     SchemaGate schema,
     AccessControl accessControl,
     RequestMetrics metrics,
+    AuditLog audit,
     ILogger<CallService> logger
 )
 {
@@ -33,9 +34,15 @@ internal sealed partial class CallService(
     private static readonly string[] _names = ["", .. Enum.GetNames<CallKind>().Select(name => name.ToLowerInvariant())];
 
     /// <summary>Counts a call that was rejected before it was decoded or executed, and returns its error.</summary>
-    public CallError Reject(Failure failure)
+    /// <param name="client">The client of its connection, if its token may be the reason.</param>
+    public CallError Reject(Failure failure, ConnectedClient? client = null)
     {
         var error = ErrorOf(failure);
+        if (client is not null)
+        {
+            audit.AddFailedCall(client.Address, client.ShownToken, error.Status);
+        }
+
         metrics.EndCall(span: null, command: "", error.Status, Stopwatch.GetTimestamp());
         return error;
     }
@@ -79,6 +86,7 @@ internal sealed partial class CallService(
 
         if (error is not null)
         {
+            audit.AddFailedCall(running.Access.Client, running.ShownToken, error.Status);
             output.Fail(error);
         }
 

@@ -164,7 +164,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
             refusal = e.Failure;
         }
 
-        PostError(number, Calls.Reject(refusal!));
+        PostError(number, Calls.Reject(refusal!, client));
         Writer.FlushSoon();
         return null;
     }

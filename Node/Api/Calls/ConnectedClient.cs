@@ -16,6 +16,9 @@ internal sealed class ConnectedClient(ClusterNode node, AccessControl accessCont
     // The token is hashed and looked up again only when the cluster's tokens have changed.
     private volatile Tuple<TokenSet?, ClientAccess>? _accepted;
 
+    /// <summary>Its address.</summary>
+    public string Address => initial.Client;
+
     /// <summary>Its token as sent, or null.</summary>
     public string? ShownToken => shownToken;
 
@@ -30,6 +33,7 @@ internal sealed class ConnectedClient(ClusterNode node, AccessControl accessCont
         var tokens = node.Tokens;
         if (_accepted is var (known, accepted) && ReferenceEquals(known, tokens) && node.Authority.Check(accepted.Caller) is null)
         {
+            accessControl.Uses.Add(accepted.Token);
             return (accepted, null);
         }
 

@@ -16,7 +16,7 @@ internal static class ActivityEndpoints
     public static void Map(IEndpointRouteBuilder routes)
     {
         routes.MapGet("/activity", ListAsync).Needs(TokenRole.Read);
-        routes.MapDelete("/activity/{id}", CancelAsync).Needs(TokenRole.Read);
+        routes.MapDelete("/activity/{id}", CancelAsync).Needs(TokenRole.Read).IsAudited();
     }
 
     private static async Task<IResult> ListAsync(HttpContext context, ClusterNode node, ClusterPoll poll) =>

@@ -11,12 +11,14 @@ namespace DistDb.Node.Api.Pipeline;
 /// </summary>
 /// <param name="browsers">Checks requests from web pages.</param>
 /// <param name="connections">Counts the connections of authorized clients.</param>
+/// <param name="uses">Notes when each token is accepted.</param>
 /// <param name="getSecrets">Returns the accepted cluster secrets, which give full access.</param>
 /// <param name="isLoopback">Whether the node is reachable from this machine only. Other nodes always require tokens.</param>
 internal sealed class AccessControl(
     ClusterNode node,
     BrowserGuard browsers,
     ConnectionLimit connections,
+    TokenUses uses,
     Func<IReadOnlyList<byte[]>> getSecrets,
     bool isLoopback
 )
@@ -31,6 +33,9 @@ internal sealed class AccessControl(
 
     /// <summary>Whether clients need tokens, as far as this node knows.</summary>
     public AccessMode Mode => ModeOf(node.Tokens);
+
+    /// <summary>When this node last accepted each token.</summary>
+    public TokenUses Uses => uses;
 
     /// <summary>Decides whether clients need tokens.</summary>
     /// <param name="tokens">The cluster's tokens; null if unknown.</param>
@@ -189,6 +194,7 @@ internal sealed class AccessControl(
             return rule.Needed is null ? next(context) : RefuseAsync(context, refusal!);
         }
 
+        uses.Add(access.Token);
         var client = AddressOf(context);
         var watch = rule.Needed is null ? null : new RequestWatch(context, StoredToken.CallerOf(client, access.Token), node.Authority);
         context.Features.Set(access with { Client = client, Watch = watch });
@@ -208,6 +214,15 @@ internal sealed class AccessControl(
         return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, shown, needed, node.Now);
     }
 
+    /// <summary>The client's IP address. IPv4 addresses on an IPv6 socket are converted back.</summary>
+    public static string AddressOf(HttpContext context) =>
+        context.Connection.RemoteIpAddress switch
+        {
+            null => "",
+            { IsIPv4MappedToIPv6: true } mapped => mapped.MapToIPv4().ToString(),
+            var address => address.ToString(),
+        };
+
     private static async Task WatchAsync(HttpContext context, RequestWatch watch, RequestDelegate next)
     {
         if (await watch.RunAsync(next).ConfigureAwait(false) is { } ended)
@@ -215,15 +230,6 @@ internal sealed class AccessControl(
             await RequestErrors.AnswerAsync(context, ended).ConfigureAwait(false);
         }
     }
-
-    /// <summary>The client's IP address. IPv4 addresses on an IPv6 socket are converted back.</summary>
-    private static string AddressOf(HttpContext context) =>
-        context.Connection.RemoteIpAddress switch
-        {
-            null => "",
-            { IsIPv4MappedToIPv6: true } mapped => mapped.MapToIPv4().ToString(),
-            var address => address.ToString(),
-        };
 
     private AccessMode ModeOf(TokenSet? tokens) => ModeOf(tokens, isLoopback, node.AwaitsFirstToken);
 

@@ -16,6 +16,10 @@ internal static class AccessRuleExtensions
     public static T Needs<T>(this T route, TokenRole role, Func<HttpRequest, bool>? isLocalRead = null)
         where T : IEndpointConventionBuilder => route.WithMetadata(new AccessRule(role, isLocalRead));
 
+    /// <summary>Logs each request in the <see cref="AuditLog"/>.</summary>
+    public static T IsAudited<T>(this T route)
+        where T : IEndpointConventionBuilder => route.WithMetadata(new AuditLog.Audited());
+
     /// <summary>Allows all clients, even without a token.</summary>
     public static T IsOpenToAll<T>(this T route)
         where T : IEndpointConventionBuilder => route.WithMetadata(new AccessRule(Needed: null));

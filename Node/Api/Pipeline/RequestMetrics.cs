@@ -9,10 +9,11 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Api.Pipeline;
 
 /// <summary>
-/// Middleware that reports client requests to <see cref="NodeInstruments"/>, traces, and the log at level <c>debug</c>. The number of
-/// distinct values is limited whatever clients send: route patterns, names of commands, and HTTP status codes.
+/// Middleware that reports client requests to <see cref="NodeInstruments"/>, traces, the <see cref="AuditLog"/>, and the log at level
+/// <c>debug</c>. The metrics have a limited number of distinct values whatever clients send: route patterns, names of commands, and HTTP
+/// status codes.
 /// </summary>
-internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId node, ILogger<RequestMetrics> logger)
+internal sealed partial class RequestMetrics(NodeInstruments instruments, AuditLog audit, NodeId node, ILogger<RequestMetrics> logger)
 {
     /// <summary>The limit of W3C Trace Context. A span outlives its call, so it must not keep a text of any size.</summary>
     private const int TraceStateLengthMax = 512;
@@ -49,6 +50,7 @@ internal sealed partial class RequestMetrics(NodeInstruments instruments, NodeId
                     : response.StatusCode;
             var command = context.Features.Get<CommandSchema>()?.Name ?? "";
             EndSpan(span, command, code);
+            audit.AddRequest(context, code);
             var isEndless = response.ContentType == EventsEndpoint.ContentType || code == StatusCodes.Status101SwitchingProtocols;
             instruments.RequestAnswered(route, command, _codes[code], isEndless ? null : started);
             if (logger.IsEnabled(LogLevel.Debug))

@@ -23,8 +23,8 @@ internal static class OutboxEndpoints
     {
         // A node that has started without a majority does not know whether there are tokens, and then accepts offline writes too.
         routes.MapGet("/outbox", List).Needs(TokenRole.Write, isLocalRead: _ => true);
-        routes.MapPost("/outbox/retry", Retry).Needs(TokenRole.Write, isLocalRead: _ => true);
-        routes.MapPost("/outbox/discard", Discard).Needs(TokenRole.Write, isLocalRead: _ => true);
+        routes.MapPost("/outbox/retry", Retry).Needs(TokenRole.Write, isLocalRead: _ => true).IsAudited();
+        routes.MapPost("/outbox/discard", Discard).Needs(TokenRole.Write, isLocalRead: _ => true).IsAudited();
     }
 
     private static IResult List(HttpContext context, ClusterNode node, Gates gates)

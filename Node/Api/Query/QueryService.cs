@@ -30,7 +30,14 @@ internal abstract record QueryOutcome
 }
 
 /// <summary>Executes a <see cref="QueryRequest"/>, whether it has arrived as JSON or as a call of the provider. Thread safe.</summary>
-internal sealed class QueryService(ClusterNode node, ReadService reads, WriteService writes, SchemaGate schema, QueuedWrites queued)
+internal sealed class QueryService(
+    ClusterNode node,
+    ReadService reads,
+    WriteService writes,
+    SchemaGate schema,
+    QueuedWrites queued,
+    AuditLog audit
+)
 {
     private const string OfflineAdvice = "With \"offline\": true, a node keeps changes of rows in its outbox until it reaches a majority.";
 
@@ -55,19 +62,15 @@ internal sealed class QueryService(ClusterNode node, ReadService reads, WriteSer
             };
         }
 
-        // Only SQLite can tell whether the statement is a write. Then its role is checked on the leader, or below.
         if (request.Operation is not null)
         {
             access.Require(TokenRole.Admin, "Creating and dropping databases");
-        }
-        else
-        {
-            access.Require(request.Database);
+            return OperateAsync(request, access, memory, cancellation);
         }
 
-        return request.IsQuery && request.Operation is null
-            ? QueryAsync(request, access, memory, cancellation)
-            : WriteAsync(request, access, memory, cancellation);
+        // Only SQLite can tell whether the statement is a write. Then its role is checked on the leader, or below.
+        access.Require(request.Database);
+        return request.IsQuery ? QueryAsync(request, access, memory, cancellation) : WriteAsync(request, access, memory, cancellation);
     }
 
     private static QueryOutcome.Ended Fail(Failure failure) => new(new WriteResult.NotDone(failure));
@@ -127,6 +130,32 @@ internal sealed class QueryService(ClusterNode node, ReadService reads, WriteSer
                 return Fail(failure);
             case var result:
                 throw new UnreachableException(result.GetType().Name);
+        }
+    }
+
+    private async Task<QueryOutcome> OperateAsync(
+        QueryRequest request,
+        ClientAccess access,
+        MemoryReservation memory,
+        CancellationToken cancellation
+    )
+    {
+        // A drop whose client has disconnected may still be committed, so it is logged too.
+        var status = StatusCodes.Status499ClientClosedRequest;
+        try
+        {
+            var outcome = await WriteAsync(request, access, memory, cancellation).ConfigureAwait(false);
+            status = outcome switch
+            {
+                QueryOutcome.Ended { Result: WriteResult.NotDone { Failure: var failure } } => Problem.Of(failure.Code).Status,
+                QueryOutcome.Queued => StatusCodes.Status202Accepted,
+                _ => StatusCodes.Status200OK,
+            };
+            return outcome;
+        }
+        finally
+        {
+            audit.AddOperation(request.Operation!, access.Caller, status);
         }
     }
 

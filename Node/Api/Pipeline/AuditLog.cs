@@ -1,0 +1,155 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+
+namespace DistDb.Node.Api.Pipeline;
+
+/// <summary>
+/// Logs who has administered the cluster or downloaded its data, and whose token was rejected (docs/security.md). Thread safe.
+/// </summary>
+/// <remarks>
+/// Anyone who reaches the port can cause rejections, so their rate is limited; otherwise they could fill the disk with the log. Each kind
+/// of event has its own limit. With a single one, a thief could hide the download of a backup behind a flood of other requests.
+/// </remarks>
+/// <param name="getTokens">Returns the cluster's tokens; null if they are unknown.</param>
+internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider time, ILogger<AuditLog> logger)
+{
+    /// <summary>The most events of one kind in a minute.</summary>
+    public const int EventsMax = 60;
+
+    private const string Rejections = "rejected tokens";
+
+    /// <summary>Longer paths are cut, because the client chooses them.</summary>
+    private const int PathLengthMax = 200;
+
+    private static readonly TimeSpan _period = TimeSpan.FromMinutes(1);
+
+    // The kinds are routes and commands, so there are only a few dozen.
+    private readonly Dictionary<string, (long Started, long Count)> _periods = [];
+
+    /// <summary>Marks a route whose requests are logged. Those that need the role <c>admin</c> and change something need no mark.</summary>
+    public sealed record Audited;
+
+    /// <summary>Logs a request that has ended, if it is of interest.</summary>
+    /// <param name="status">The HTTP status of its response.</param>
+    public void AddRequest(HttpContext context, int status)
+    {
+        var request = context.Request;
+        if (IsRejection(status))
+        {
+            AddRejection(Describe(request), AccessControl.AddressOf(context), BearerToken.Of(request), status);
+        }
+        else if (context.GetEndpoint() is RouteEndpoint route && IsAudited(route, request))
+        {
+            var caller = new Caller(AccessControl.AddressOf(context), context.Features.Get<ClientAccess>()?.TokenName);
+            Add($"{request.Method.ToUpperInvariant()} {route.RoutePattern.RawText}", Describe(request), caller, status);
+        }
+    }
+
+    /// <summary>Logs a call of the .NET provider that has failed, if its token was the reason.</summary>
+    /// <param name="shownToken">The client's token as sent, or null.</param>
+    /// <param name="status">The HTTP status that its error would have.</param>
+    public void AddFailedCall(string client, string? shownToken, int status)
+    {
+        if (IsRejection(status))
+        {
+            AddRejection("a call of the .NET provider", client, shownToken, status);
+        }
+    }
+
+    /// <summary>Logs the creation or drop of a database.</summary>
+    /// <param name="status">The HTTP status of its outcome.</param>
+    public void AddOperation(Operation operation, Caller caller, int status)
+    {
+        var (command, database) = operation switch
+        {
+            CreateDatabaseOperation create => ("create_db", create.Name),
+            CopyDatabaseOperation copy => ("create_db", $"{copy.Name} from {copy.Template}"),
+            DropDatabaseOperation drop => ("drop_db", drop.Name),
+            _ => throw new System.Diagnostics.UnreachableException(operation.GetType().Name),
+        };
+        Add(command, $"{command} {database}", caller, status);
+    }
+
+    private static bool IsRejection(int status) => status is StatusCodes.Status401Unauthorized or StatusCodes.Status403Forbidden;
+
+    private static bool IsAudited(RouteEndpoint route, HttpRequest request) =>
+        route.Metadata.GetMetadata<Audited>() is not null
+        || (route.Metadata.GetMetadata<AccessRule>()?.Needed == TokenRole.Admin && !HttpMethods.IsGet(request.Method));
+
+    /// <summary>The path is escaped as received, so that clients cannot forge log lines.</summary>
+    private static string Describe(HttpRequest request) =>
+        request.Path.ToUriComponent() is var path && path.Length > PathLengthMax
+            ? $"{request.Method} {path[..PathLengthMax]}..."
+            : $"{request.Method} {path}";
+
+    private void Add(string kind, string action, Caller caller, int status)
+    {
+        if (IsDue(kind))
+        {
+            LogAction(action, caller.Client, caller.Token ?? "none", status);
+        }
+    }
+
+    private void AddRejection(string action, string client, string? shownToken, int status)
+    {
+        // Requests without a token are normal: the console sends one to find out whether it must ask for a token.
+        if (shownToken is not null && IsDue(Rejections))
+        {
+            LogRejected(action, client, getTokens()?.Find(BearerToken.HashOf(shownToken))?.Name ?? "unknown or revoked", status);
+        }
+    }
+
+    /// <summary>Counts an event, and returns whether it is within the limit.</summary>
+    private bool IsDue(string kind)
+    {
+        long count;
+        long omitted = 0;
+        lock (_periods)
+        {
+            if (!_periods.TryGetValue(kind, out var period) || time.GetElapsedTime(period.Started) >= _period)
+            {
+                omitted = period.Count - EventsMax;
+                period = (time.GetTimestamp(), 0);
+            }
+
+            count = period.Count + 1;
+            _periods[kind] = (period.Started, count);
+        }
+
+        if (omitted > 0)
+        {
+            LogOmitted(omitted, kind);
+        }
+
+        if (count == EventsMax + 1)
+        {
+            LogLimited(EventsMax, kind);
+        }
+
+        return count <= EventsMax;
+    }
+
+    [LoggerMessage(
+        EventId = 604,
+        Level = LogLevel.Information,
+        Message = "Audit: {Action} from {Client} ended with status {Status}; client token: {By}."
+    )]
+    private partial void LogAction(string action, string? client, string by, int status);
+
+    [LoggerMessage(
+        EventId = 605,
+        Level = LogLevel.Warning,
+        Message = "Audit: {Action} from {Client} was rejected with status {Status}; client token: {By}."
+    )]
+    private partial void LogRejected(string action, string client, string by, int status);
+
+    [LoggerMessage(
+        EventId = 606,
+        Level = LogLevel.Warning,
+        Message = "Audit: there were {Max} events for {Kind} within a minute. Further ones of this minute are only counted."
+    )]
+    private partial void LogLimited(int max, string kind);
+
+    [LoggerMessage(EventId = 607, Level = LogLevel.Warning, Message = "Audit: {Count} earlier events for {Kind} were omitted.")]
+    private partial void LogOmitted(long count, string kind);
+}

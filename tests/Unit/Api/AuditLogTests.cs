@@ -1,0 +1,58 @@
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Tests.Support;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging.Testing;
+
+namespace DistDb.Tests.Unit.Api;
+
+public sealed class AuditLogTests
+{
+    private readonly FakeLogger<AuditLog> _log = new();
+    private readonly ManualTime _time = new();
+    private readonly AuditLog _audit;
+
+    public AuditLogTests() => _audit = new(() => null, _time, _log);
+
+    [Fact]
+    public void A_flood_is_limited_and_counted_and_hides_no_other_kind_of_event()
+    {
+        for (var i = 0; i < 1000; i++)
+        {
+            _audit.AddFailedCall("10.0.0.9", $"guess-{i}", StatusCodes.Status401Unauthorized);
+            _audit.AddOperation(
+                new CreateDatabaseOperation($"d{i}", IfNotExists: false),
+                new("10.0.0.9", "thief"),
+                StatusCodes.Status200OK
+            );
+        }
+
+        _audit.AddOperation(new DropDatabaseOperation("shop", IfExists: false), new("10.0.0.9", "thief"), StatusCodes.Status200OK);
+
+        _log.Collector.Count.Should().Be((2 * (AuditLog.EventsMax + 1)) + 1);
+        _log.LatestRecord.Message.Should().Be("Audit: drop_db shop from 10.0.0.9 ended with status 200; client token: thief.");
+        _log.Collector.Clear();
+        _time.Advance(TimeSpan.FromMinutes(1));
+
+        _audit.AddFailedCall("10.0.0.9", "the-secret", StatusCodes.Status401Unauthorized);
+
+        _log.Collector.GetSnapshot()
+            .Select(record => record.Message)
+            .Should()
+            .Equal(
+                "Audit: 940 earlier events for rejected tokens were omitted.",
+                "Audit: a call of the .NET provider from 10.0.0.9 was rejected with status 401; client token: unknown or revoked."
+            );
+    }
+
+    [Fact]
+    public void A_path_cannot_forge_a_line_or_fill_the_log()
+    {
+        var context = new DefaultHttpContext { Request = { Method = "GET", Path = "/a\nb" + new string('c', 5000) } };
+        context.Request.Headers.Authorization = "Bearer a-token-that-is-long-enough";
+
+        _audit.AddRequest(context, StatusCodes.Status401Unauthorized);
+
+        _log.LatestRecord.Message.Should().StartWith("Audit: GET /a%0Abccc").And.Match(message => message.Length < 400);
+    }
+}
