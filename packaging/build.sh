@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds packages. Any machine with the .NET SDK 10 can build them for all systems.
+# Builds packages, with checksums and SBOMs. Any machine with the .NET SDK 10 can build them for all systems.
 #
 # Usage: packaging/build.sh [--output FOLDER] [TARGET...]     default: artifacts/packages, and all targets
 #   nuget        the NuGet packages for applications
@@ -98,6 +98,13 @@ CONTROL
   dpkg-deb --build --root-owner-group -Zxz "$tree" "$out/distdb_${version}_$architecture.deb" >/dev/null
 }
 
+# Lists the libraries of a project in the format CycloneDX, with that project's own tool.
+write_sbom() { # project-file name
+  [[ -x $work/tools/dotnet-CycloneDX ]] || dotnet tool install CycloneDX --version 6.3.1 --tool-path "$work/tools" >/dev/null
+  "$work/tools/dotnet-CycloneDX" "$1" --output "$out" --filename "$2.$version.cdx.json" --output-format Json --exclude-dev \
+    --set-name "$2" --set-version "$version" >"$work/sbom.log" || { cat "$work/sbom.log" >&2; return 1; }
+}
+
 out=$root/artifacts/packages
 if [[ ${1:-} == --output && $# -ge 2 ]]; then
   out=$2
@@ -126,10 +133,24 @@ for target in "$@"; do
     nuget)
       for project in Clients/Data Clients/Sqlite Clients/EntityFrameworkCore Node Clients/Hosting Clients/S3 Clients/Aspire; do
         build pack "$project" -o "$out"
+        write_sbom "$project"/*.csproj "$(basename "$project"/*.csproj .csproj)"
       done
       ;;
     tool) build pack DistDb.csproj -p:PackAsTool=true -o "$out" ;;
     *) build_archive "$target" ;;
   esac
 done
+[[ $* == nuget ]] || write_sbom DistDb.csproj distdb
+# The console has no version of its own, which npm needs for an SBOM.
+if has npm; then
+  mkdir "$work/console"
+  cp Node/Console/package{,-lock}.json "$work/console"
+  (cd "$work/console" && npm version "$version" --no-git-tag-version >/dev/null &&
+    npm sbom --sbom-format cyclonedx --package-lock-only --omit dev) >"$out/distdb-console.$version.cdx.json"
+fi
+
+# macOS has only shasum.
+checksum=(sha256sum)
+has sha256sum || checksum=(shasum -a 256)
+(cd "$out" && "${checksum[@]}" -- *"$version"* >SHA256SUMS)
 du -h "$out"/*"$version"*

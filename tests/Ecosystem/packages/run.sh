@@ -73,6 +73,13 @@ check_libraries() { # folder
   done
 }
 
+step "checking the checksums and the SBOMs"
+(cd artifacts/packages && sha256sum --check --quiet SHA256SUMS) || fail "a checksum is wrong."
+grep -q " $(basename "$package")\$" artifacts/packages/SHA256SUMS || fail "SHA256SUMS lacks the Debian package."
+for pair in distdb=nuget/Microsoft.Data.Sqlite.Core distdb-console=npm/react DistDb.S3=nuget/AWSSDK.S3; do
+  grep -q "\"pkg:${pair#*=}@" "artifacts/packages/${pair%=*}.$version.cdx.json" || fail "the SBOM of ${pair%=*} lacks ${pair#*=}."
+done
+
 step "unpacking the archives"
 for system in "${systems[@]}"; do
   read -r name program library format <<<"$system"
