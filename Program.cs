@@ -61,6 +61,7 @@ internal static class Program
         }
 
         root.Add(ClusterTool.Create());
+        root.Add(InitTool.Create());
         root.Add(ShellTool.Create());
         root.Add(MigrateTool.Create());
         root.Add(StatusTool.Create());

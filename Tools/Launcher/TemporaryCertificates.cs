@@ -1,4 +1,3 @@
-using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using DistDb.Node.Platform;
@@ -28,44 +27,14 @@ internal sealed record TemporaryCertificates(string Folder)
             return;
         }
 
-        using var caKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var caRequest = new CertificateRequest("CN=DistDb temporary CA", caKey, HashAlgorithmName.SHA256);
-        var caId = new X509SubjectKeyIdentifierExtension(caRequest.PublicKey, critical: false);
-        caRequest.CertificateExtensions.Add(caId);
-        caRequest.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
-        caRequest.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
-
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = new CertificateRequest("CN=localhost", key, HashAlgorithmName.SHA256);
-        var names = new SubjectAlternativeNameBuilder();
-        names.AddDnsName("localhost");
-        names.AddIpAddress(IPAddress.Loopback);
-        names.AddIpAddress(IPAddress.IPv6Loopback);
-        request.CertificateExtensions.Add(names.Build());
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new("1.3.6.1.5.5.7.3.1", "serverAuth")], critical: false));
-        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(caId));
-
+        using var authority = new CertificateAuthority("DistDb temporary CA", now, _lifetime);
+        var (certificate, key) = authority.Issue("localhost", _lifetime);
         PrivateFiles.CreateFolder(Folder);
-        Write(CaPath, Sign(caRequest));
-        Write(KeyPath, key.ExportPkcs8PrivateKeyPem());
+        Write(CaPath, authority.Certificate);
+        Write(KeyPath, key);
 
         // Must be last: until then, the old certificate does not match the new CA, so an interrupted run leaves nothing that seems usable.
-        Write(CertificatePath, Sign(request));
-
-        string Sign(CertificateRequest unsigned)
-        {
-            var signer = X509SignatureGenerator.CreateForECDsa(caKey);
-
-            // It is valid from some minutes ago, in case the clock is set back.
-            using var certificate = unsigned.Create(
-                caRequest.SubjectName,
-                signer,
-                now.AddMinutes(-5),
-                now + _lifetime,
-                RandomNumberGenerator.GetBytes(16)
-            );
-            return certificate.ExportCertificatePem();
-        }
+        Write(CertificatePath, certificate);
     }
 
     private static void Write(string path, string pem)

@@ -163,6 +163,7 @@ public sealed class OptionTests : IDisposable
         }
 
         await ShouldPrintAsync("man", ".TH");
+        await ShouldPrintAsync("init db.example.org --to {folder}/new --backup-to /backups", "--from /backups");
         await ShouldGiveUpAsync();
         await ShouldLaunchAsync();
 

@@ -1,0 +1,97 @@
+using System.Security.Cryptography;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Platform;
+
+namespace DistDb.Tools.Launcher;
+
+/// <summary>The files that <c>distdb init</c> writes for a new cluster (docs/production.md). Only their owner can read them.</summary>
+/// <param name="Nodes">The https addresses of the nodes, in the order of their ids.</param>
+/// <param name="BackupTarget">The folder or bucket for backups, without a final slash. The log is archived in its folder "log".</param>
+internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTarget)
+{
+    /// <summary>Where the service of the Debian package reads its settings.</summary>
+    public const string SettingsFolder = "/etc/distdb";
+
+    /// <summary>The folder for backups that the Debian package creates.</summary>
+    public const string BackupFolder = "/var/backups/distdb";
+
+    private static readonly TimeSpan _caLifetime = TimeSpan.FromDays(3650);
+
+    /// <summary>Apple's systems reject a server's certificate that is valid for more than 825 days.</summary>
+    public static TimeSpan CertificateLifetime { get; } = TimeSpan.FromDays(820);
+
+    /// <summary>The name of the folder with a node's files.</summary>
+    public static string FolderOf(int id) => $"node-{id}";
+
+    /// <summary>Creates new secrets, and writes the operator's files to a new folder, and those of each node to a folder in it.</summary>
+    /// <param name="now">The start of the certificates' lifetimes.</param>
+    /// <exception cref="IOException">A file exists or cannot be written.</exception>
+    /// <exception cref="UnauthorizedAccessException">The folder cannot be created.</exception>
+    public void WriteTo(string folder, DateTimeOffset now)
+    {
+        using var authority = new CertificateAuthority("DistDb cluster CA", now, _caLifetime);
+        (string Name, string Text)[] common =
+        [
+            ("ca.pem", authority.Certificate),
+            ("cluster.secret", RandomNumberGenerator.GetHexString(64, lowercase: true)),
+            ("backup.key", RandomNumberGenerator.GetHexString(64, lowercase: true)),
+            ("admin.token", BearerToken.Create()),
+            (".env", ToolSettings()),
+        ];
+
+        // No node gets the CA's key. An attacker on one machine could otherwise impersonate the others to clients.
+        Write(folder, [.. common, ("ca.key", authority.Key)]);
+        foreach (var (id, node) in Nodes.Index())
+        {
+            var (certificate, key) = authority.Issue(node.IdnHost, CertificateLifetime);
+            Write(
+                Path.Combine(folder, FolderOf(id)),
+                [.. common, ("node.pem", certificate), ("node.key", key), ("distdb.env", NodeSettings(id))]
+            );
+        }
+    }
+
+    private static void Write(string folder, IEnumerable<(string Name, string Text)> files)
+    {
+        PrivateFiles.CreateFolder(folder);
+        foreach (var (name, text) in files)
+        {
+            using var writer = new StreamWriter(PrivateFiles.OpenWrite(Path.Combine(folder, name), FileMode.CreateNew));
+            writer.Write(text + "\n");
+        }
+    }
+
+    private static string AddressOf(Uri node) => $"{node.Scheme}://{node.Host}:{node.Port}";
+
+    private string ToolSettings() =>
+        $"""
+            # Settings of the distdb tools. They read this file if they run in its folder.
+            DISTDB_URL={string.Join(',', Nodes.Select(AddressOf))}
+            DISTDB_CA=ca.pem
+            DISTDB_TOKEN_FILE=admin.token
+            DISTDB_BACKUP_KEY_FILE=backup.key
+            """;
+
+    private string NodeSettings(int id) =>
+        $"""
+            # Settings of the DistDb node on {Nodes[id].Host}. "distdb master --help" lists all variables.
+            DISTDB_START="{(id == 0 ? "master" : $"node {id}")} {Nodes.Count - 1}"
+            DISTDB_DATA=/var/lib/distdb
+            DISTDB_LOG_FORMAT=systemd
+
+            DISTDB_HOST={(Nodes.Any(node => node.HostNameType == UriHostNameType.IPv6) ? "::" : "0.0.0.0")}
+            DISTDB_PORT={Nodes[id].Port}
+            DISTDB_PEERS={string.Join(',', Nodes.Select((node, i) => $"{i}={AddressOf(node)}"))}
+
+            DISTDB_CLUSTER_SECRET_FILE={SettingsFolder}/cluster.secret
+            DISTDB_TOKEN_FILE={SettingsFolder}/admin.token
+            DISTDB_CERT={SettingsFolder}/node.pem
+            DISTDB_KEY={SettingsFolder}/node.key
+            DISTDB_CA={SettingsFolder}/ca.pem
+
+            DISTDB_BACKUP_TO={BackupTarget}
+            DISTDB_BACKUP_KEY_FILE={SettingsFolder}/backup.key
+            DISTDB_ARCHIVE={BackupTarget}/log
+            DISTDB_ARCHIVE_PRUNE=true
+            """;
+}
