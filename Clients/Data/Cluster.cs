@@ -213,6 +213,7 @@ internal sealed class Cluster
         var start = TimeProvider.System.GetTimestamp();
         var mayBeDone = request.MayBeDone;
         var wasRetried = false;
+        var tokenRefusals = 0;
         NodeFailure? reported = null;
         Uri? next = null;
         var current = Volatile.Read(ref _current);
@@ -257,7 +258,9 @@ internal sealed class Cluster
                 continue;
             }
 
-            var mayBeBehind = request.HasNewToken && failure.Code is "unauthorized" or "forbidden" && tries + 1 < _servers.Length;
+            // Only a refusal by all nodes in a row shows that a new token is invalid. The node that knows it may have failed for a moment.
+            tokenRefusals = request.HasNewToken && failure.Code is "unauthorized" or "forbidden" ? tokenRefusals + 1 : 0;
+            var mayBeBehind = tokenRefusals > 0 && tokenRefusals < _servers.Length;
             if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver) && !mayBeBehind)
             {
                 // Only these errors come after the leader has looked for the key of an earlier attempt.

@@ -233,18 +233,22 @@ internal sealed class Execution
             statement.IsKnownRead ? CallKind.Query
             : statement.MayRead ? CallKind.Run
             : CallKind.Exec;
-        var call = NewCall(kind, [statement.ForCall()], _connection.Consistency == DistDbConsistency.Strong ? CallOptions.Strong : default);
+
+        // Otherwise the cluster of a new database would depend on whether this process has already followed the connection's own.
+        var route = statement.IsAboutDatabase ? new(_connection.Cluster, _connection.Database, follows: false) : Route;
+        var options = _connection.Consistency == DistDbConsistency.Strong ? CallOptions.Strong : default;
+        var call = NewCall(route, kind, [statement.ForCall()], options);
         try
         {
             var answer =
                 kind == CallKind.Query
-                    ? Route.SendAsync(call, _timeout, cancellation, streams)
-                    : SendWithIdAsync(call, streams, cancellation);
+                    ? route.SendAsync(call, _timeout, cancellation, streams)
+                    : SendWithIdAsync(route, call, streams, cancellation);
             return (await answer.ConfigureAwait(false)).Results[0];
         }
         catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && call.MinIndex > 0)
         {
-            await Route.Cluster.CheckIndexAsync(call.Database, cancellation).ConfigureAwait(false);
+            await route.Cluster.CheckIndexAsync(call.Database, cancellation).ConfigureAwait(false);
             throw;
         }
     }
@@ -253,13 +257,15 @@ internal sealed class Execution
     {
         var preamble = _session.Sql.Preamble;
         var call = NewCall(
+            Route,
             CallKind.Batch,
             [.. preamble.Select(sql => new CallStatement(sql, [])), .. statements.Select(statement => statement.ForCall())],
             _session.Sql.WithoutForeignKeys ? CallOptions.WithoutForeignKeys : default
         );
         try
         {
-            return [.. (await SendWithIdAsync(call, streams: false, cancellation).ConfigureAwait(false)).Results.Skip(preamble.Count)];
+            var answer = await SendWithIdAsync(Route, call, streams: false, cancellation).ConfigureAwait(false);
+            return [.. answer.Results.Skip(preamble.Count)];
         }
         catch (DistDbException e)
         {
@@ -268,30 +274,30 @@ internal sealed class Execution
         }
     }
 
-    private Call NewCall(CallKind kind, CallStatement[] statements, CallOptions options) =>
+    private Call NewCall(Route route, CallKind kind, CallStatement[] statements, CallOptions options) =>
         new(kind, statements)
         {
             Database = _connection.Database,
             Options = options | (_connection.IsOffline ? CallOptions.Offline : default),
-            MinIndex = Route.Cluster.Index,
+            MinIndex = route.Cluster.Index,
             Counters = _session.Counters,
         };
 
     /// <summary>Sends a call that may write, and updates the connection's counters.</summary>
-    private async Task<Answer> SendWithIdAsync(Call call, bool streams, CancellationToken cancellation)
+    private async Task<Answer> SendWithIdAsync(Route route, Call call, bool streams, CancellationToken cancellation)
     {
-        var id = Route.Ids.Take();
+        var id = route.Ids.Take();
 
         // An offline write is still in progress after its answer, so it cannot be part of a session.
         call = call with { Id = call.Has(CallOptions.Offline) ? Guid.CreateVersion7().ToString("N") : id.ToString() };
         Answer answer;
         try
         {
-            answer = await Route.SendAsync(call, _timeout, cancellation, streams).ConfigureAwait(false);
+            answer = await route.SendAsync(call, _timeout, cancellation, streams).ConfigureAwait(false);
         }
         catch (DistDbException e)
         {
-            Route.Ids.Release(id, e);
+            route.Ids.Release(id, e);
             _session.Record(e.Counters);
             throw;
         }
@@ -301,13 +307,13 @@ internal sealed class Execution
             throw;
         }
 
-        Route.Ids.Release(id);
+        route.Ids.Release(id);
         _session.Record(answer.Counters);
 
         // After a move, the call's index belongs to another log than the answer's.
-        if (answer is { IsTentative: false, Results: [{ RowsAffected: not null }, ..] } && !Route.HasFollowed)
+        if (answer is { IsTentative: false, Results: [{ RowsAffected: not null }, ..] } && !route.HasFollowed)
         {
-            Route.Cluster.RecordLogEnd(answer.Index, call.MinIndex);
+            route.Cluster.RecordLogEnd(answer.Index, call.MinIndex);
         }
 
         return answer;

@@ -18,9 +18,6 @@ internal sealed class Forwarding(Cluster home, Uri[] servers, Uri[] trusted, Fun
     /// <summary>Notes that a cluster has a database. Its index must include the database's arrival.</summary>
     public void Remember(string database, Cluster cluster) => _byDatabase[database] = cluster;
 
-    /// <summary>Makes the next command for a database ask the cluster of the connection string again.</summary>
-    public void Forget(string database) => _byDatabase.TryRemove(database, out _);
-
     /// <summary>The cluster at a forwarding address, with only its trusted nodes; null if it has none.</summary>
     public Cluster? Resolve(string address)
     {

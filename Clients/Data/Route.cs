@@ -9,6 +9,9 @@ namespace DistDb.Data;
 /// <param name="follows">False for a connection with offline writes, which must not overtake those that wait in its node's outbox.</param>
 internal sealed class Route(Cluster home, string database, bool follows)
 {
+    /// <summary>How long a command that has failed elsewhere asks the home cluster for its database. That cluster may be gone.</summary>
+    private static readonly TimeSpan _searchTimeout = TimeSpan.FromSeconds(2);
+
     /// <summary>The database.</summary>
     public string Database => database;
 
@@ -31,7 +34,7 @@ internal sealed class Route(Cluster home, string database, bool follows)
     ) =>
         home.Forwarding is null || !follows
             ? Cluster.SendAsync(call, timeout, cancellation, streams, waitsForTurn)
-            : FollowAsync(home.Forwarding, call, timeout, streams, waitsForTurn, cancellation);
+            : FollowOrSearchAsync(home.Forwarding, call, timeout, streams, waitsForTurn, cancellation);
 
     /// <summary>Makes later reads see all acknowledged writes.</summary>
     /// <exception cref="DistDbException">No node could confirm them.</exception>
@@ -42,6 +45,49 @@ internal sealed class Route(Cluster home, string database, bool follows)
         if (cluster == Cluster)
         {
             cluster.RecordLogEnd(answer.Index, seen);
+        }
+    }
+
+    private async Task<Answer> FollowOrSearchAsync(
+        Forwarding forwarding,
+        Call call,
+        TimeSpan timeout,
+        bool streams,
+        bool waitsForTurn,
+        CancellationToken cancellation
+    )
+    {
+        try
+        {
+            return await FollowAsync(forwarding, call, timeout, streams, waitsForTurn, cancellation).ConfigureAwait(false);
+        }
+        catch (DistDbException e)
+            when (e.Code is "unauthorized" or "no_such_database" or DistDbException.Unreachable && forwarding.Find(database) != home)
+        {
+            // The database may have moved back while it was not used, and this cluster may have forgotten it, or be gone.
+            await SearchAsync(forwarding, cancellation).ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <summary>
+    /// Looks for the database from the home cluster on, and sends later commands to the cluster that has it. The read is strong, because a
+    /// node that is behind may still have the file from before the database moved away.
+    /// </summary>
+    private async Task SearchAsync(Forwarding forwarding, CancellationToken cancellation)
+    {
+        var search = new Route(home, database, follows) { Cluster = home };
+        try
+        {
+            await search
+                .FollowAsync(forwarding, Cluster.StrongRead(database), _searchTimeout, streams: false, waitsForTurn: false, cancellation)
+                .ConfigureAwait(false);
+            forwarding.Remember(database, search.Cluster);
+        }
+        catch (DistDbException)
+        {
+            // The known route stays: if the home cluster was shut down or has forgotten the move, nothing else leads to the database. The
+            // caller reports its own failure.
         }
     }
 
@@ -87,12 +133,6 @@ internal sealed class Route(Cluster home, string database, bool follows)
 
                 (Cluster, HasFollowed, mayBeDone) = (next, true, e.Outcome == DistDbOutcome.Unknown);
                 await Task.Delay(pause, cancellation).ConfigureAwait(false);
-            }
-            catch (DistDbException e) when (e.Code is "unauthorized" or "no_such_database" or DistDbException.Unreachable)
-            {
-                // The database may have moved back while it was not used, and this cluster may have forgotten it, or be gone.
-                forwarding.Forget(database);
-                throw;
             }
         }
 

@@ -33,11 +33,11 @@ internal record StatementShape(string Sql)
     public bool MayChangeSchema =>
         FirstWord is "CREATE" or "ALTER" or "DROP" or "ANALYZE" or "REINDEX" || Pragma is { IsStored: true, Argument: not null };
 
+    /// <summary>Whether it creates or drops a database.</summary>
+    public bool IsAboutDatabase => FirstWord is "CREATE" or "DROP" && new ScriptStatement(Sql, 1).FirstWords(2) is [_, "DATABASE"];
+
     /// <summary>Whether it cannot share a write with other statements: its result depends on the node, or it is about a database.</summary>
-    public bool StandsAlone =>
-        Pragma is { IsStored: false }
-        || (IsRead && ReadsStateOfNode(Sql))
-        || (MayChangeSchema && new ScriptStatement(Sql, 1).FirstWords(2) is ["CREATE" or "DROP", "DATABASE"]);
+    public bool StandsAlone => Pragma is { IsStored: false } || (IsRead && ReadsStateOfNode(Sql)) || IsAboutDatabase;
 
     /// <summary>Whether it creates a temporary table or view.</summary>
     public bool CreatesTemporary =>

@@ -194,6 +194,18 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
+    public async Task Provider_creates_and_drops_databases_at_the_source_although_its_own_has_left()
+    {
+        await pair.CreateAsync("parent");
+        await MoveAsync("parent", Source, Target);
+        await using var connection = new DistDbConnection(ConnectionString("parent", await File.ReadAllTextAsync(TokenFileOf(Source))));
+
+        await connection.ExecuteAsync("CREATE DATABASE child");
+        (await SendAsync(Source, "child", "SELECT 1")).IsOk.Should().BeTrue();
+        await connection.ExecuteAsync("DROP DATABASE child");
+    }
+
+    [Fact]
     public async Task Clients_that_do_not_follow_get_the_address_until_it_is_forgotten()
     {
         var token = await pair.CreateAsync("told");
