@@ -10,6 +10,9 @@ const unsentCodes = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_
 /** The pause after all nodes have failed. An election takes about as long. */
 const pauseMs = 200;
 
+/** How long a request that has failed in another cluster asks `servers` for its database. They may be gone. */
+const searchTimeoutMs = 2_000;
+
 export class FailoverError extends Error {
   name = 'FailoverError';
 
@@ -33,19 +36,51 @@ export function createFetch({
   const home = { origins: readOrigins('servers', servers ?? []), current: 0 };
   const trusted = trustedServers.length === 0 ? [] : readOrigins('trustedServers', trustedServers);
 
-  // The clusters that databases have moved to.
-  const forwarded = new Map();
+  // The clusters that databases have moved to, by their lists of nodes and by database.
+  const [clusters, forwarded] = [new Map(), new Map()];
+
+  /** The cluster that an answer names as the new one of its database, with only its trusted nodes; undefined if there is none. */
+  function findTarget(answer) {
+    const named = answer.errors?.find(error => error.code === 'moved')?.address?.split(',') ?? [];
+    if (trusted.length > 0 && named.some(origin => home.origins.includes(origin))) {
+      return home;
+    }
+
+    const origins = named.filter(origin => trusted.includes(origin));
+    if (origins.length > 0 && !clusters.has(origins.join())) {
+      clusters.set(origins.join(), { origins, current: 0 });
+    }
+
+    return clusters.get(origins.join());
+  }
+
+  /**
+   * Asks `servers` for a database that may have moved back. The known route stays unless they serve it or name an address: if they were
+   * shut down or have forgotten the move, nothing else leads to the database.
+   */
+  async function findAgain(database, headers) {
+    const body = JSON.stringify({ requests: [{ type: 'execute', stmt: { sql: 'SELECT 1' } }, { type: 'close' }] });
+    const init = { method: 'POST', headers: new Headers(headers), body, signal: AbortSignal.timeout(searchTimeoutMs) };
+    init.headers.delete('idempotency-key');
+    const answers = await Promise.all(home.origins.map(origin => send(fetch, `${origin}/db/${database}/v2/pipeline`, init)));
+    const isServed = answers.some(answer => answer.response?.ok && answer.errors.length === 0);
+    const found = isServed ? home : answers.map(findTarget).find(Boolean);
+    if (found) {
+      forwarded.set(database, found);
+    }
+  }
+
   return async (input, init) => {
     // Some versions of the client pass the Request of another library, so only its common members are used.
     const request = typeof input === 'string' || input instanceof URL ? new Request(input, init) : input;
     const { pathname, search } = new URL(request.url);
-    const body = request.method === 'POST' ? await request.text() : undefined;
+    const { body, hasBaton, owner } = readBody(request.method === 'POST' ? await request.text() : undefined);
     const headers = new Headers([...request.headers]);
     headers.set('idempotency-key', crypto.randomUUID());
     const database = /^\/db\/([^/]+)/.exec(pathname)?.[1].toLowerCase();
     const deadline = performance.now() + timeoutMs;
-    let cluster = forwarded.get(database) ?? home;
-    let [first, moveCount] = [cluster.current, 0];
+    let cluster = (hasBaton ? clusters.get(owner) : forwarded.get(database)) ?? home;
+    let [first, moveCount, refusalCount] = [cluster.current, 0, 0];
 
     // Whether an earlier attempt may have written; and whether it may also have committed a transaction that the next one repeats.
     let [mayBeApplied, isInDoubt] = [false, false];
@@ -55,13 +90,14 @@ export function createFetch({
       const signal = AbortSignal.any([AbortSignal.timeout(attemptTimeoutMs), ...(request.signal ? [request.signal] : [])]);
       const answer = await send(fetch, origins[place] + pathname + search, { method: request.method, headers, body, signal });
       request.signal?.throwIfAborted();
-      const target = findTarget(answer, home, trusted);
+      refusalCount = cluster !== home && isTokenUnknown(answer) ? refusalCount + 1 : 0;
+      const target = findTarget(answer);
       if (target) {
         forwarded.set(database, target);
       }
 
       // The keys of writes have moved with the database, so the request can be repeated there. An open transaction has not moved.
-      if (target && !JSON.parse(body).baton && (moveCount === 0 || performance.now() + pauseMs < deadline)) {
+      if (target && !hasBaton && (moveCount === 0 || performance.now() + pauseMs < deadline)) {
         if (moveCount++ > 0) {
           // Two clusters name each other while a node is behind.
           await new Promise(resolve => setTimeout(resolve, pauseMs));
@@ -72,43 +108,43 @@ export function createFetch({
         continue;
       }
 
-      if (cluster !== home && answer.response?.status === 401) {
-        // A node that is behind does not know the database's token yet. If none knows it, the database may have moved back.
-        if (attempt + 1 < origins.length) {
-          continue;
-        }
-
-        forwarded.delete(database);
-      }
-
-      const failure = answer.failure ?? answer.errors.find(error => isWorthRepeating(error, answer.response, body));
+      // A node that is behind does not know the database's token yet. Only a refusal by all nodes in a row is final.
+      const mayBeBehind = refusalCount > 0 && refusalCount < origins.length;
+      const failure = answer.failure ?? answer.errors.find(error => mayBeBehind || isWorthRepeating(error, answer.response, hasBaton));
       if (failure === undefined) {
         // After a failover, the client may be at a follower although the master is back. A transaction stays open there, so its
         // application must run it again; it then begins at the next node.
         const needsMaster = answer.errors.some(error => error.code === 'not_master');
-        if (needsMaster && attempt + 1 < origins.length && !JSON.parse(body).baton && answer.text.startsWith('{"baton":null')) {
+        if (needsMaster && attempt + 1 < origins.length && !hasBaton && answer.text.startsWith('{"baton":null')) {
           mayBeApplied ||= hasBegun(answer, body);
           isInDoubt ||= isScript(body) && /(commit|end|release)\b/i.test(body);
           continue;
         }
 
         cluster.current = needsMaster ? (place + 1) % origins.length : place;
+        if (cluster !== home && answer.errors.some(error => error.code === 'unauthorized' || error.code === 'no_such_database')) {
+          await findAgain(database, headers);
+        }
 
         // An earlier attempt can be the cause of an error, such as a duplicate key. The node checks that only for a baton's transaction.
-        const suspect = isInDoubt && answer.errors.find(error => error.code !== 'STREAM_LOST' || !JSON.parse(body).baton);
+        const suspect = isInDoubt && answer.errors.find(error => error.code !== 'STREAM_LOST' || !hasBaton);
         if (suspect) {
           throw new FailoverError(true, suspect);
         }
 
         const { status, headers: answerHeaders } = answer.response;
         const text = extendedCodes ? answer.text.replace(/"code":"\w+"(?=,"extended_code":("\w+"))/g, '"code":$1') : answer.text;
-        return new Response(text, { status, headers: { 'content-type': answerHeaders.get('content-type') ?? 'text/plain' } });
+        const marked = cluster === home ? text : text.replace(/^\{"baton":"/, start => `${start}${origins.join()} `);
+        return new Response(marked, { status, headers: { 'content-type': answerHeaders.get('content-type') ?? 'text/plain' } });
       }
 
       isInDoubt ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown' || hasBegun(answer, body);
       const hasTriedAll = (attempt + 1) % origins.length === 0;
       if (hasTriedAll && performance.now() + pauseMs >= deadline) {
-        forwarded.delete(database);
+        if (cluster !== home) {
+          await findAgain(database, headers);
+        }
+
         throw new FailoverError(isInDoubt || mayBeApplied, failure);
       }
 
@@ -129,15 +165,21 @@ function readOrigins(option, servers) {
   return origins;
 }
 
-/** The cluster that an answer names as the new one of its database, with only its trusted nodes; undefined if there is none. */
-function findTarget(answer, home, trusted) {
-  const named = answer.errors?.find(error => error.code === 'moved')?.address?.split(',') ?? [];
-  if (trusted.length > 0 && named.some(origin => home.origins.includes(origin))) {
-    return home;
-  }
+/**
+ * A stream must stay in the cluster where it began, even if another request has found a new route meanwhile. So the batons that the client
+ * gets from other clusters begin with the list of their nodes. Returns that list as `owner`, and the body without it.
+ */
+function readBody(text) {
+  const [found, key, owner] = /("baton":\s*")(?:([^" ]+) )?/.exec(text ?? '') ?? [];
+  return { body: owner ? text.replace(found, key) : text, hasBaton: found !== undefined, owner };
+}
 
-  const origins = named.filter(origin => trusted.includes(origin));
-  return origins.length > 0 ? { origins, current: 0 } : undefined;
+/**
+ * Whether a node has refused the token before it has executed anything. If the token ends during a request, the node says that earlier
+ * statements may have been committed; the refusal of another node must not replace that answer.
+ */
+function isTokenUnknown({ response, text }) {
+  return response?.status === 401 && !text.includes('may have been committed');
 }
 
 /** Makes one attempt. Returns the response with its text and errors; or a failure if no node has answered, such as that of a proxy. */
@@ -177,6 +219,6 @@ function findErrors(text) {
  * A node ends a transaction whose request arrives again after its answer. So with a baton, only an unknown outcome is worth that: the next
  * node then finds out whether the transaction was committed.
  */
-function isWorthRepeating(error, response, body) {
-  return transientCodes.has(error.code) && (!response.ok || error.code === 'outcome_unknown' || !JSON.parse(body).baton);
+function isWorthRepeating(error, response, hasBaton) {
+  return transientCodes.has(error.code) && (!response.ok || error.code === 'outcome_unknown' || !hasBaton);
 }

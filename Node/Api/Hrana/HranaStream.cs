@@ -230,7 +230,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
         if (failure.Code == FailureCode.Unauthorized)
         {
-            // Clients recognize the end of their token only by the status of the whole request.
+            // Clients recognize the end of their token only by the status of the whole request. Clients/JavaScript looks for this text.
             const string Earlier = "This applies to the current statement; earlier ones of the request may have been committed.";
             throw new RequestRejectedException(failure with { Detail = $"{failure.Detail} {Earlier}" });
         }

@@ -106,3 +106,10 @@ isOver = true;
 await Promise.all(writers);
 assert.deepEqual(await stored(), acknowledged.sort());
 passed('writes, batches and transactions follow a database back and forth without an error');
+
+// The second cluster then has neither the token nor the address, so only the first one can say where the database is.
+await move(second, first);
+await promisify(execFile)('distdb', ['move', 'shop', '--forget', '--url', second], { env });
+await assert.rejects(stored(), /401/);
+assert.deepEqual(await stored(), acknowledged);
+passed('a database is found after it has moved back and the target has forgotten it');

@@ -22,4 +22,5 @@ trap 'rm -rf "$data"' EXIT
 ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
   sh -c "node clients.mjs && node failover.mjs && node vectors.mjs '$data' && node migrations.mjs '$data'"
 node restarts.mjs "$data"
+node routes.mjs
 node move.mjs "$data"
