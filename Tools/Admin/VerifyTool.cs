@@ -121,7 +121,7 @@ internal static class VerifyTool
             member.Id == id
         )
             is { } found
-            ? new(found.Address)
+            ? cluster.AddressOf(found.Address)
             : throw new ToolException($"The cluster has no node {id}. Nothing was done; see distdb status.", ExitCode.Failure);
 
     private static void Show(IAnsiConsole console, VerificationStatus answer, string verdict)

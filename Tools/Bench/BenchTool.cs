@@ -123,10 +123,10 @@ internal static class BenchTool
     )
     {
         var status = await cluster.SendAsync(node => cluster.Client.GetClusterAsync(node, cancellation), cancellation);
-        var nodes = NodesOf(status, plan.Through);
+        var nodes = NodesOf(cluster, status, plan.Through);
         return new(
             nodes,
-            [.. status.Nodes.Select(node => new Uri(node.Address)).Except(nodes)],
+            [.. status.Nodes.Select(node => cluster.AddressOf(node.Address)).Except(nodes)],
             plan.Clients,
             plan.Mix.Parts.Count,
             client => plan.Mix.SourceOf(client, table)
@@ -138,7 +138,7 @@ internal static class BenchTool
     }
 
     /// <exception cref="ToolException">No node matches.</exception>
-    private static Uri[] NodesOf(ClusterStatus status, string through)
+    private static Uri[] NodesOf(ClusterConnection cluster, ClusterStatus status, string through)
     {
         Uri[] nodes =
         [
@@ -152,7 +152,7 @@ internal static class BenchTool
                         _ => true,
                     }
                 )
-                .Select(node => new Uri(node.Address)),
+                .Select(node => cluster.AddressOf(node.Address)),
         ];
         return nodes.Length > 0
             ? nodes

@@ -70,7 +70,7 @@ internal static class SendDummyTool
                 using var connection = await ClusterConnection.OpenAsync(settings, cancellation);
                 var limit = TimeSpan.FromSeconds(parsed.GetValue(retryFor));
                 var cluster = await connection.SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
-                var targets = Targets(cluster, parsed.GetValue(to));
+                var targets = Targets(connection, cluster, parsed.GetValue(to));
                 await CreateTableAsync(connection, cluster, limit, cancellation);
 
                 var run = new Run(connection.Client, targets, limit, parsed.GetValue(count), parsed.GetValue(prefix)!);
@@ -105,12 +105,12 @@ internal static class SendDummyTool
         return command;
     }
 
-    private static Uri[] Targets(ClusterStatus cluster, int? to)
+    private static Uri[] Targets(ClusterConnection connection, ClusterStatus cluster, int? to)
     {
         var targets = cluster
             .Nodes.Where(node => to is null || node.Id == to)
             .OrderBy(node => node.Id)
-            .Select(node => new Uri(node.Address))
+            .Select(node => connection.AddressOf(node.Address))
             .ToArray();
         return targets.Length > 0
             ? targets
@@ -139,9 +139,10 @@ internal static class SendDummyTool
         var master = cluster.Nodes.FirstOrDefault(node => node.Id == cluster.Master)
             ?? throw new ToolException($"The master, node {cluster.Master}, is not a member of the cluster.", ExitCode.Failure);
         var create = NodeRequest.Exec(CreateTableSql) with { Id = NewId() };
+        var address = connection.AddressOf(master.Address);
         try
         {
-            await Failover.SendAsync([new(master.Address)], 0, limit, node => client.ExecAsync(node, create, cancellation), cancellation);
+            await Failover.SendAsync([address], 0, limit, node => client.ExecAsync(node, create, cancellation), cancellation);
         }
         catch (NodeException e)
         {

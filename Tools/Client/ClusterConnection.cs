@@ -94,6 +94,17 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>Normalizes a node's address, because users write localhost and nodes report 127.0.0.1.</summary>
     private static string PlaceOf(Uri node) => node.IsLoopback ? $"localhost:{node.Port}" : node.Authority;
 
+    /// <summary>Parses the address that the cluster has reported for a node, before a request is sent there.</summary>
+    /// <exception cref="ToolException">The cluster was reached by https, and the address is plain http, as behind a proxy.</exception>
+    public Uri AddressOf(string reported) =>
+        new Uri(reported) is var node && (Current.Scheme != Uri.UriSchemeHttps || node.Scheme == Uri.UriSchemeHttps)
+            ? node
+            : throw new ToolException(
+                $"This needs the node at {node.GetLeftPart(UriPartial.Authority)}, but the cluster was reached by https. Nothing was sent "
+                    + "there, because the token and the data would not be encrypted. Use an address that leads to that node.",
+                ExitCode.Failure
+            );
+
     /// <summary>Makes another node the current one.</summary>
     public void Use(Uri node) => Current = node;
 
@@ -131,20 +142,20 @@ internal sealed class ClusterConnection : IDisposable
 
     /// <summary>Finds the master, for a request that must not be repeated.</summary>
     /// <exception cref="NodeException">No node responded.</exception>
-    /// <exception cref="ToolException">The master's address is not known.</exception>
+    /// <exception cref="ToolException">The master's address is not known, or not safe (<see cref="AddressOf"/>).</exception>
     public async Task<Uri> FindMasterAsync(CancellationToken cancellation)
     {
         var status = await SendAsync(node => Client.GetClusterAsync(node, cancellation), cancellation);
 
         // Prefer the address that has worked. Behind a published port, the master does not know it.
         return status.Node == status.Master ? Current
-            : status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address ? new Uri(address)
+            : status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address ? AddressOf(address)
             : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);
     }
 
     public void Dispose() => Client.Dispose();
 
-    private static async Task<T> AskMasterAsync<T>(
+    private async Task<T> AskMasterAsync<T>(
         NodeProblemException refusal,
         Func<Uri, Task<T>> send,
         TimeSpan timeout,
@@ -153,7 +164,7 @@ internal sealed class ClusterConnection : IDisposable
     {
         try
         {
-            return (await Failover.SendAsync([refusal.Master!], 0, timeout, send, cancellation)).Answer;
+            return (await Failover.SendAsync([AddressOf(refusal.Master!.OriginalString)], 0, timeout, send, cancellation)).Answer;
         }
         catch (NodeUnreachableException e)
         {

@@ -77,7 +77,7 @@ internal sealed class ShellCommands
     /// <summary>Runs a line that is a command.</summary>
     /// <exception cref="ShellException">The command failed.</exception>
     /// <exception cref="NodeException">The command failed on the cluster.</exception>
-    public Task RunAsync(string line, CancellationToken cancellation)
+    public async Task RunAsync(string line, CancellationToken cancellation)
     {
         var words = Words(ScriptReader.IsExit(line) ? ".quit" : line);
         var matching = All.Where(command => command.Name.StartsWith(words[0], StringComparison.OrdinalIgnoreCase)).ToArray();
@@ -88,9 +88,20 @@ internal sealed class ShellCommands
                 : throw new ShellException($"Unknown command {words[0]}; .help lists all commands.")
             );
         var arguments = words[1..];
-        return arguments.Length >= command.ArgumentsMin && arguments.Length <= command.ArgumentsMax
-            ? command.RunAsync(arguments, cancellation)
-            : throw new ShellException($"Usage: {command.Name} {command.Arguments}");
+        if (arguments.Length < command.ArgumentsMin || arguments.Length > command.ArgumentsMax)
+        {
+            throw new ShellException($"Usage: {command.Name} {command.Arguments}");
+        }
+
+        try
+        {
+            await command.RunAsync(arguments, cancellation);
+        }
+        catch (ToolException e)
+        {
+            // Some commands run a command-line tool. Its failure ends the command, not the shell.
+            throw new ShellException(e.Message);
+        }
     }
 
     /// <summary>Splits a line at white space outside of quotes. Ignores a semicolon at the end, which users type out of habit.</summary>
@@ -225,7 +236,7 @@ internal sealed class ShellCommands
             ?? throw new ShellException(
                 $"There is no node {arguments[0]}; there are {string.Join(", ", answer.Members.Select(member => member.Id))}."
             );
-        var address = new Uri(chosen.Address);
+        var address = cluster.AddressOf(chosen.Address);
         await cluster.Client.GetHealthAsync(address, cancellation);
         cluster.Use(address);
         await cluster.LearnAsync(cancellation);
@@ -332,16 +343,14 @@ internal sealed class ShellCommands
             throw new ShellException($"There is no file {path}.");
         }
 
-        var count = await DoAsync(() =>
-            ImportTool.ImportCsvAsync(
-                new(_session.Cluster, _session.Database, table, path, ',')
-                {
-                    StatementTimeout = _session.Settings.TimeoutOr(CsvImport.DefaultStatementTimeout),
-                },
-                path,
-                _session.Errors,
-                cancellation
-            )
+        var count = await ImportTool.ImportCsvAsync(
+            new(_session.Cluster, _session.Database, table, path, ',')
+            {
+                StatementTimeout = _session.Settings.TimeoutOr(CsvImport.DefaultStatementTimeout),
+            },
+            path,
+            _session.Errors,
+            cancellation
         );
         _session.HasChangedSchema = true;
         _session.Note(string.Create(CultureInfo.InvariantCulture, $"{count} rows."));
@@ -355,23 +364,8 @@ internal sealed class ShellCommands
         }
 
         var download = new Download(arguments[0], mayOverwrite: false, isArchive: false);
-        var done = await DoAsync(() =>
-            BackupTool.TakeAsync(_session.Settings, _session.Database, "strong", download, _session.Errors, cancellation)
-        );
+        var done = await BackupTool.TakeAsync(_session.Settings, _session.Database, "strong", download, _session.Errors, cancellation);
         _session.Note(done.Describe());
-    }
-
-    /// <summary>Runs a command-line tool; a failure ends the command, not the shell.</summary>
-    private static async Task<T> DoAsync<T>(Func<Task<T>> run)
-    {
-        try
-        {
-            return await run();
-        }
-        catch (ToolException e)
-        {
-            throw new ShellException(e.Message);
-        }
     }
 
     private Task HelpAsync(string[] arguments, CancellationToken cancellation)

@@ -144,7 +144,7 @@ internal static class ShowAllTool
             );
         }
 
-        return [.. cluster.Nodes.OrderBy(node => node.Id).Select(node => new Replica(node.Id, new(node.Address)))];
+        return [.. cluster.Nodes.OrderBy(node => node.Id).Select(node => new Replica(node.Id, connection.AddressOf(node.Address)))];
     }
 
     /// <summary>Gets the status of all replicas and marks those that cannot be compared.</summary>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net.WebSockets;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
 using DistDb.Data;
@@ -101,11 +102,15 @@ internal sealed class FakeNode : IAsyncDisposable
         }
     }
 
-    public static async Task<FakeNode> StartAsync(int id)
+    public static Task<FakeNode> StartAsync(int id) => StartAsync(id, certificate: null);
+
+    public static async Task<FakeNode> StartAsync(int id, X509Certificate2? certificate)
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.UseUrls("http://127.0.0.1:0");
+        builder.WebHost.UseUrls(certificate is null ? "http://127.0.0.1:0" : "https://127.0.0.1:0");
+        builder.WebHost.UseKestrelHttpsConfiguration();
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ConfigureHttpsDefaults(https => https.ServerCertificate = certificate));
         var node = new FakeNode(id, builder.Build());
         await node._host.StartAsync();
         node.Address = node._host.Urls.First();

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using DistDb.Tools.Client;
@@ -72,6 +74,39 @@ public sealed class FailoverTests
     }
 
     [Fact]
+    public async Task Tools_that_have_reached_a_cluster_by_https_send_nothing_by_plain_http()
+    {
+        using var authority = new TestAuthority();
+        authority.Issue();
+        using var certificate = X509Certificate2.CreateFromPemFile(authority.CertificatePath, authority.KeyPath);
+        await using var master = await FakeNode.StartAsync(0);
+        await using var proxy = await FakeNode.StartAsync(1, certificate);
+        proxy.Cluster = [master];
+        using var connection = await OpenAsync(proxy, authority);
+        var refusal = $"This needs the node at {master.Address}, but the cluster was reached by https.*";
+
+        await connection.Awaiting(c => c.FindMasterAsync(default)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
+        await connection.Awaiting(c => c.SendAsync(NeedMasterAsync, default)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
+        string[][] commands =
+        [
+            ["show-all"],
+            ["send-dummy"],
+            ["verify", "--keep", "0", "--database", "main"],
+            ["shell", "-c", ".node 0"],
+        ];
+        foreach (var command in commands)
+        {
+            var result = await FakeCluster.RunToolAsync([.. command, "--url", proxy.Address, "--ca", authority.CaPath]);
+            result.Error.Should().Match($"*{refusal}", command[0]);
+        }
+
+        Task<bool> NeedMasterAsync(Uri node) =>
+            node.Scheme == Uri.UriSchemeHttp
+                ? Task.FromResult(true)
+                : throw new NodeProblemException(node, HttpStatusCode.Conflict, "not_master", "", null) { Master = new(master.Address) };
+    }
+
+    [Fact]
     public async Task Json_and_csv_cannot_be_combined()
     {
         var result = await FakeCluster.RunToolAsync("members", "--json", "--csv");
@@ -80,9 +115,9 @@ public sealed class FailoverTests
         result.Error.Should().Contain("Use either --json or --csv.");
     }
 
-    private static Task<ClusterConnection> OpenAsync(FakeNode node) =>
+    private static Task<ClusterConnection> OpenAsync(FakeNode node, TestAuthority? authority = null) =>
         ClusterConnection.OpenAsync(
-            new([new(node.Address)], "127.0.0.1", 1, TimeSpan.FromSeconds(10), Json: false, Token: null, Trust: null),
+            new([new(node.Address)], "127.0.0.1", 1, TimeSpan.FromSeconds(10), Json: false, Token: null, authority?.Trust),
             default
         );
 }
