@@ -107,21 +107,13 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
                     await source.TryStepAsync(MoveRequest.Cancel, id ?? await FindFenceAsync(fence), CancellationToken.None);
                 }
 
-                isUndone = (await source.ReadAsync(CancellationToken.None)).State != MoveAnswer.Moved;
+                isUndone = (await source.ReadAsync(CancellationToken.None)).State is null;
             }
 
             var (here, _) = await SettleAsync(target, CancellationToken.None);
             return here.State == MoveAnswer.Moved && here.OtherCluster == fence.OtherCluster
                 ? here
-                : throw new ToolException(
-                    $"{reason}The move of \"{Name}\" was undone."
-                        + (
-                            here.State is null
-                                ? ""
-                                : $" It is being moved to {here.Address}; if no other run is active, run the command again."
-                        ),
-                    ExitCode.Failure
-                );
+                : throw new ToolException(reason + Describe(here), ExitCode.Failure);
         }
         catch (NodeException e)
         {
@@ -134,6 +126,15 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
             );
         }
     }
+
+    /// <summary>Says what has become of a database that this run has not moved.</summary>
+    private string Describe(MoveAnswer here) =>
+        here.State switch
+        {
+            null => $"The move of \"{Name}\" was undone.",
+            MoveAnswer.Moved => $"Another run has moved \"{Name}\" to {here.Address}.",
+            _ => $"A move of \"{Name}\" is unfinished, and its clients may have to wait; if no other run is active, run the command again.",
+        };
 
     /// <summary>The id of a fence whose response was lost; an unused id if there is none.</summary>
     private async Task<Guid> FindFenceAsync(MoveRequest fence) =>

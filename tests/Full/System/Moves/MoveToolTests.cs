@@ -150,6 +150,44 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
+    public async Task Two_runs_can_cancel_a_move_at_once()
+    {
+        await pair.CreateAsync("cancelled");
+        string[] cancel = [.. ArgumentsOf("cancelled", Source, Target), "--cancel"];
+        (int ExitCode, string Output)[] cancels = [];
+        await using var proxy = new StepProxy(pair, "upload", async () =>
+        {
+            cancels = await Task.WhenAll(RunAsync(cancel), RunAsync(cancel));
+            return true;
+        });
+
+        var (exitCode, output) = await RunAsync(ArgumentsOf("cancelled", Source, Target, proxy.Addresses));
+
+        cancels.Should().HaveCount(2).And.OnlyContain(run => run.ExitCode == 0 && run.Output.Contains("cancelled stays in this cluster."));
+        exitCode.Should().Be(ExitCode.Failure);
+        output.Should().Contain("was undone");
+        await RequireStateAsync("cancelled", isMoved: false);
+    }
+
+    [Fact]
+    public async Task Move_is_not_reported_as_undone_while_the_database_is_fenced()
+    {
+        await pair.CreateAsync("fenced");
+        await using var proxy = new StepProxy(pair, "upload", async () =>
+        {
+            await RunAsync([.. ArgumentsOf("fenced", Source, Target), "--cancel"]);
+            var fence = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"http://127.0.0.1:2"}""";
+            return (await Source.Master.PostAsync("/moves/fenced", fence)).IsOk;
+        });
+
+        var (exitCode, output) = await RunAsync(ArgumentsOf("fenced", Source, Target, proxy.Addresses));
+
+        exitCode.Should().Be(ExitCode.Failure);
+        output.Should().Contain("is unfinished").And.NotContain("undone");
+        (await AcceptsWritesAsync(Source, "fenced")).Should().BeFalse();
+    }
+
+    [Fact]
     public async Task Impossible_moves_change_nothing()
     {
         await pair.CreateAsync("both");
