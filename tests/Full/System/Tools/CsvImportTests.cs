@@ -115,6 +115,17 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         (await Node.QueryAsync($"SELECT count(*) FROM sqlite_master WHERE name LIKE '{_table}_import%'")).Scalar.GetInt64().Should().Be(0);
     }
 
+    [Fact]
+    public async Task Rejection_by_the_table_names_the_file_and_the_outcome()
+    {
+        (await Node.ExecAsync($"CREATE TABLE {_table} (a UNIQUE)")).IsOk.Should().BeTrue();
+
+        var result = await RunAsync("a\n1\n1\n");
+
+        var advice = $"Nothing was imported; correct the rows of {Path.Combine(_folder.FullName, "data.csv")}, or the table \"{_table}\".";
+        result.Error.TrimEnd().Should().Be($"distdb: UNIQUE constraint failed: {_table}.a. {advice}");
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
