@@ -60,9 +60,9 @@ internal sealed class StepProxy : IAsyncDisposable
                 }
             }
 
-            response.StatusCode = status;
             try
             {
+                response.StatusCode = status;
                 response.Close(bytes, willBlock: true);
             }
             catch (Exception e) when (e is HttpListenerException or ObjectDisposedException && HasInterrupted)
