@@ -56,7 +56,7 @@ internal sealed class ReplicatedStatement
 
     /// <summary>The result of <c>sqlite3_stmt_isexplain</c>: 1 for <c>EXPLAIN</c>, 2 for <c>EXPLAIN QUERY PLAN</c>, otherwise 0.</summary>
     public int ExplainKind =>
-        new ScriptStatement(_statement.Sql, 1).FirstWords(2) switch
+        _statement.FirstWords(2) switch
         {
             ["EXPLAIN", "QUERY"] => 2,
             ["EXPLAIN", _] => 1,
@@ -91,7 +91,7 @@ internal sealed class ReplicatedStatement
     /// <summary>Returns the table of a query without joins and subqueries; an empty text for other statements.</summary>
     private static string FindOnlyTable(string sql)
     {
-        var words = new ScriptStatement(sql, 1).FirstWords(sql.Length).ToList();
+        var words = new StatementShape(sql).FirstWords(sql.Length).ToList();
         var source = words.SkipWhile(word => word != "FROM").TakeWhile(word => word is not ("WHERE" or "ORDER" or "LIMIT")).ToList();
         return words.LastIndexOf("SELECT") == 0 && !words.Contains("VALUES") && source is [_, _] or [_, _, _] or [_, _, "AS", _]
             ? source[1]

@@ -32,7 +32,7 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
         statement with
         {
             ExpectedKeys = told.Keys?.Rowid is null && told.Rows is null ? null : new(told.Keys?.Rowid, ValuesOf(told)),
-            ChangedRowsMin = new ScriptStatement(statement.Sql, 1).Verb is "UPDATE" or "DELETE" ? told.RowsAffected : 0,
+            ChangedRowsMin = new StatementShape(statement.Sql).Verb is "UPDATE" or "DELETE" ? told.RowsAffected : 0,
         };
 
     /// <summary>Compares the results of a write with what <see cref="Expect"/> has recorded.</summary>

@@ -30,7 +30,7 @@ internal sealed class IndexAdvisor
     public static Statement Explain(string sql) =>
         new(
             $"EXPLAIN QUERY PLAN {sql}",
-            StatementParameters.FromPositional([.. TokensOf(sql).Where(t => t is (SqlTokenKind.Symbol, "?")).Select(_ => SqlValue.Null)])
+            StatementParameters.FromPositional([.. TokensOf(sql).Where(t => t is (SqlTokenKind.Parameter, _)).Select(_ => SqlValue.Null)])
         );
 
     /// <summary>Whether a step of a plan reads a whole table or index.</summary>

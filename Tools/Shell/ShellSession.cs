@@ -103,7 +103,7 @@ internal sealed class ShellSession : IAsyncDisposable
         }
 
         // Names for completion are read outside of the transaction, so its changes appear with its commit.
-        HasChangedSchema |= IsInTransaction || statements.Any(statement => statement.Verb is "CREATE" or "ALTER" or "DROP");
+        HasChangedSchema |= IsInTransaction || statements.Any(statement => new StatementShape(statement.Text).MayChangeSchema);
         var text = string.Join(
             ";\n",
             statements.SkipLast(1).Select(s => StatementSplitter.CloseComment(s.Text)).Append(statements[^1].Text)

@@ -66,9 +66,7 @@ internal sealed record Pragma(string? Schema, string Name, string? Argument)
             }
         }
 
-        while (tokens.TakeSymbol(';')) { }
-
-        return tokens.AtEnd ? new(schema, name.ToLowerInvariant(), argument) : null;
+        return tokens.SkipSemicolons().AtEnd ? new(schema, name.ToLowerInvariant(), argument) : null;
     }
 
     private static bool HasLowByte(IEnumerable<char> digits, NumberStyles style) =>

@@ -23,10 +23,13 @@ internal enum SqlTokenKind
     /// <summary>A number without its sign.</summary>
     Number,
 
+    /// <summary>A parameter such as <c>?</c>, <c>?2</c> or <c>@name</c>; its text includes the prefix.</summary>
+    Parameter,
+
     /// <summary>Any other single character.</summary>
     Symbol,
 
-    /// <summary>An unclosed quote, or an invalid number or blob.</summary>
+    /// <summary>An unclosed quote, or an invalid number, blob or parameter.</summary>
     Broken,
 }
 
@@ -35,7 +38,7 @@ internal enum SqlTokenKind
 /// <param name="Text">Its text, without quotes.</param>
 internal readonly record struct SqlToken(SqlTokenKind Kind, string Text);
 
-/// <summary>Splits SQL into tokens as SQLite does, and skips white space and comments. For short texts with a simple grammar.</summary>
+/// <summary>Splits SQL into tokens as SQLite does, and skips white space and comments.</summary>
 internal sealed class SqlTokens
 {
     private readonly string _sql;
@@ -67,6 +70,15 @@ internal sealed class SqlTokens
 
     /// <summary>Skips this character; false if the next token is a different one.</summary>
     public bool TakeSymbol(char symbol) => Current.Kind == SqlTokenKind.Symbol && Current.Text[0] == symbol && Advance();
+
+    /// <summary>Skips semicolons, as SQLite skips empty statements.</summary>
+    /// <returns>This object.</returns>
+    public SqlTokens SkipSemicolons()
+    {
+        while (TakeSymbol(';')) { }
+
+        return this;
+    }
 
     /// <summary>Reads the next token.</summary>
     public SqlToken Take()
@@ -161,6 +173,8 @@ internal sealed class SqlTokens
             '[' => Quoted(SqlTokenKind.Name, ']'),
             '\'' => Quoted(SqlTokenKind.Text, c),
             'x' or 'X' when next == '\'' => Blob(),
+            '?' => new(SqlTokenKind.Parameter, _sql[_position++] + TakeWhile(char.IsAsciiDigit)),
+            '@' or ':' or '$' => NamedParameter(),
             _ when char.IsAsciiDigit(c) || (c == '.' && char.IsAsciiDigit(next)) => Number(),
             _ when IsWordStart(c) => new(SqlTokenKind.Word, TakeWhile(IsWordPart)),
             _ => new(SqlTokenKind.Symbol, _sql[_position++].ToString()),
@@ -220,6 +234,29 @@ internal sealed class SqlTokens
         _position++;
         var (kind, digits) = Quoted(SqlTokenKind.Blob, '\'');
         return new(digits.Length % 2 == 0 && digits.All(char.IsAsciiHexDigit) ? kind : SqlTokenKind.Broken, digits);
+    }
+
+    /// <summary>Like in Tcl, the name may contain <c>::</c> and end with text in parentheses.</summary>
+    private SqlToken NamedParameter()
+    {
+        var start = _position++;
+        var hasName = TakeWhile(IsWordPart).Length > 0;
+        while (IsAt("::"))
+        {
+            _position += 2;
+            hasName |= TakeWhile(IsWordPart).Length > 0;
+        }
+
+        // Like SQLite, this reads on even if the parenthesis is not closed. Going back would take quadratic time for "$a($a($a(".
+        var hasSuffix = hasName && IsAt("(");
+        if (hasSuffix)
+        {
+            TakeWhile(c => c is not (')' or ' ' or (>= '\t' and <= '\r')));
+        }
+
+        var isClosed = hasSuffix && IsAt(")");
+        _position += isClosed ? 1 : 0;
+        return new(hasName && hasSuffix == isClosed ? SqlTokenKind.Parameter : SqlTokenKind.Broken, _sql[start.._position]);
     }
 
     private SqlToken Number()

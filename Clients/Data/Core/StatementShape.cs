@@ -1,30 +1,42 @@
 namespace DistDb.Data.Core;
 
 /// <summary>What the text of a statement says about it, without a database.</summary>
-/// <param name="Sql">One statement.</param>
-internal record StatementShape(string Sql)
+internal record StatementShape
 {
+    /// <param name="sql">One statement.</param>
+    public StatementShape(string sql)
+    {
+        (Sql, FirstWord) = (sql, FirstWordOf(sql));
+        Pragma = FirstWord is "PRAGMA" ? Pragma.Parse(sql) : null;
+        Control = TransactionControl.BeginsWith(FirstWord) ? TransactionControl.Parse(sql) : null;
+    }
+
+    /// <summary>The statement.</summary>
+    public string Sql { get; }
+
     /// <summary>Its first keyword, in upper case.</summary>
-    public string FirstWord { get; } = FirstWordOf(Sql);
+    public string FirstWord { get; }
+
+    /// <summary>Its main keyword, in upper case: the first word, or the one after the tables of a WITH clause.</summary>
+    public string Verb => FirstWord is "WITH" ? FindVerbAfterWith() : FirstWord;
+
+    /// <summary>The parsed statement if it is a <c>PRAGMA</c>; otherwise null.</summary>
+    public Pragma? Pragma { get; }
+
+    /// <summary>The parsed statement if it begins or ends a transaction or savepoint; otherwise null.</summary>
+    public TransactionControl? Control { get; }
 
     /// <summary>Whether the first keyword guarantees that the statement is read-only. Other statements may be read-only, too.</summary>
     public bool IsKnownRead => FirstWord is "SELECT" or "VALUES" or "EXPLAIN";
-
-    /// <summary>The parsed statement if it is a <c>PRAGMA</c>; otherwise null.</summary>
-    public Pragma? Pragma { get; } = Pragma.Parse(Sql);
-
-    /// <summary>The parsed statement if it begins or ends a transaction or savepoint; otherwise null.</summary>
-    public TransactionControl? Control { get; } =
-        FirstWordOf(Sql) is "BEGIN" or "COMMIT" or "END" or "ROLLBACK" or "SAVEPOINT" or "RELEASE" ? TransactionControl.Parse(Sql) : null;
 
     /// <summary>Whether the statement may be read-only. All others write or are invalid.</summary>
     public bool MayRead => IsKnownRead || FirstWord is "WITH" or "PRAGMA";
 
     /// <summary>Whether the statement is read-only if it is valid. Slower than <see cref="IsKnownRead"/>, and complete.</summary>
-    public bool IsRead =>
-        IsKnownRead
-        || Pragma is { IsStored: false } or { Argument: null }
-        || (MayRead && new ScriptStatement(Sql, 1).Verb is "SELECT" or "VALUES");
+    public bool IsRead => IsKnownRead || Pragma is { IsStored: false } or { Argument: null } || Verb is "SELECT" or "VALUES";
+
+    /// <summary>Whether it inserts, updates or deletes rows.</summary>
+    public bool ChangesRows => IsChangeOfRows(Verb);
 
     /// <summary>Whether the <see cref="SqlSession"/> executes it, not a node.</summary>
     public bool IsOfSession => Control is not null || Pragma is { IsOfSession: true };
@@ -34,32 +46,37 @@ internal record StatementShape(string Sql)
         FirstWord is "CREATE" or "ALTER" or "DROP" or "ANALYZE" or "REINDEX" || Pragma is { IsStored: true, Argument: not null };
 
     /// <summary>Whether it creates or drops a database.</summary>
-    public bool IsAboutDatabase => FirstWord is "CREATE" or "DROP" && new ScriptStatement(Sql, 1).FirstWords(2) is [_, "DATABASE"];
+    public bool IsAboutDatabase => FirstWord is "CREATE" or "DROP" && FirstWords(2) is [_, "DATABASE"];
 
     /// <summary>Whether it cannot share a write with other statements: its result depends on the node, or it is about a database.</summary>
-    public bool StandsAlone => Pragma is { IsStored: false } || (IsRead && ReadsStateOfNode(Sql)) || IsAboutDatabase;
+    public bool StandsAlone => Pragma is { IsStored: false } || (IsRead && ReadsStateOfNode()) || IsAboutDatabase;
 
     /// <summary>Whether it creates a temporary table or view.</summary>
     public bool CreatesTemporary =>
         FirstWord is "CREATE"
-        && new ScriptStatement(Sql, 1).FirstWords(7)
+        && FirstWords(7)
             is [_, "TEMP" or "TEMPORARY", ..]
                 or [_, _, "TEMP" or "temp", ".", ..]
                 or [_, _, "IF", _, _, "TEMP" or "temp", "."];
 
-    private static bool ReadsStateOfNode(string sql)
+    /// <summary>
+    /// The first words in upper case, without comments; fewer if the statement is shorter. Quoted text is returned in lower case, so that
+    /// it never equals a keyword.
+    /// </summary>
+    public IReadOnlyList<string> FirstWords(int count)
     {
-        var tokens = new SqlTokens(sql);
-        while (!tokens.AtEnd && !tokens.IsKeyword("EXPLAIN") && !tokens.IsKeyword("sqlite_version"))
+        var tokens = new SqlTokens(Sql);
+        var words = new List<string>(count);
+        while (words.Count < count && !tokens.AtEnd)
         {
-            if (tokens.Take() is (SqlTokenKind.Word, var word) && word.StartsWith("pragma_", StringComparison.OrdinalIgnoreCase))
-            {
-                return true;
-            }
+            var (kind, text) = tokens.Take();
+            words.Add(kind == SqlTokenKind.Word ? text.ToUpperInvariant() : text.ToLowerInvariant());
         }
 
-        return !tokens.AtEnd;
+        return words;
     }
+
+    private static bool IsChangeOfRows(string verb) => verb is "INSERT" or "REPLACE" or "UPDATE" or "DELETE";
 
     private static string FirstWordOf(string sql)
     {
@@ -70,14 +87,44 @@ internal record StatementShape(string Sql)
             length++;
         }
 
-        if (length > 0)
+        return length > 0 ? sql[..length].ToUpperInvariant()
+            : new SqlTokens(sql).SkipSemicolons().Current is (SqlTokenKind.Word, var word) ? word.ToUpperInvariant()
+            : "";
+    }
+
+    private string FindVerbAfterWith()
+    {
+        var depth = 0;
+        for (var tokens = new SqlTokens(Sql); !tokens.AtEnd; )
         {
-            return sql[..length].ToUpperInvariant();
+            var (kind, text) = tokens.Take();
+            depth += (kind, text) switch
+            {
+                (SqlTokenKind.Symbol, "(") => 1,
+                (SqlTokenKind.Symbol, ")") => -1,
+                _ => 0,
+            };
+            var word = depth == 0 && kind == SqlTokenKind.Word ? text.ToUpperInvariant() : "";
+            if (word is "SELECT" or "VALUES" || IsChangeOfRows(word))
+            {
+                return word;
+            }
         }
 
-        var tokens = new SqlTokens(sql);
-        while (tokens.TakeSymbol(';')) { }
+        return "WITH";
+    }
 
-        return tokens.Current is (SqlTokenKind.Word, var word) ? word.ToUpperInvariant() : "";
+    private bool ReadsStateOfNode()
+    {
+        var tokens = new SqlTokens(Sql);
+        while (!tokens.AtEnd && !tokens.IsKeyword("EXPLAIN") && !tokens.IsKeyword("sqlite_version"))
+        {
+            if (tokens.Take() is (SqlTokenKind.Word, var word) && word.StartsWith("pragma_", StringComparison.OrdinalIgnoreCase))
+            {
+                return true;
+            }
+        }
+
+        return !tokens.AtEnd;
     }
 }

@@ -5,60 +5,7 @@ namespace DistDb.Data.Core;
 /// <summary>A statement in a script.</summary>
 /// <param name="Text">Its text, without preceding white space and comments, and without its semicolon.</param>
 /// <param name="Line">The line on which it begins, from 1.</param>
-internal readonly record struct ScriptStatement(string Text, int Line)
-{
-    /// <summary>
-    /// The first words in upper case, without comments; fewer if the statement is shorter. Quoted text is returned in lower case, so that
-    /// it never equals a keyword.
-    /// </summary>
-    public IReadOnlyList<string> FirstWords(int count)
-    {
-        var tokens = new SqlTokens(Text);
-        var words = new List<string>(count);
-        while (words.Count < count && !tokens.AtEnd)
-        {
-            var (kind, text) = tokens.Take();
-            words.Add(kind == SqlTokenKind.Word ? text.ToUpperInvariant() : text.ToLowerInvariant());
-        }
-
-        return words;
-    }
-
-    /// <summary>The statement's main keyword in upper case: the first word, or the one after the tables of a WITH clause.</summary>
-    public string Verb
-    {
-        get
-        {
-            var tokens = new SqlTokens(Text);
-            if (!tokens.IsKeyword("WITH"))
-            {
-                return tokens.Current.Text.ToUpperInvariant();
-            }
-
-            var depth = 0;
-            while (!tokens.AtEnd)
-            {
-                var (kind, text) = tokens.Take();
-                depth += (kind, text) switch
-                {
-                    (SqlTokenKind.Symbol, "(") => 1,
-                    (SqlTokenKind.Symbol, ")") => -1,
-                    _ => 0,
-                };
-                if (
-                    depth == 0
-                    && kind == SqlTokenKind.Word
-                    && text.ToUpperInvariant() is ("SELECT" or "VALUES" or "INSERT" or "REPLACE" or "UPDATE" or "DELETE") and var verb
-                )
-                {
-                    return verb;
-                }
-            }
-
-            return "WITH";
-        }
-    }
-}
+internal readonly record struct ScriptStatement(string Text, int Line);
 
 /// <summary>
 /// Splits SQL into statements at their semicolons, ignoring those in quotes, comments and trigger bodies. Accepts the text in parts, and

@@ -38,8 +38,6 @@ internal enum TransactionMode
 /// <param name="Name">The name of a savepoint.</param>
 internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode Mode = TransactionMode.Deferred, string Name = "")
 {
-    private static readonly string[] _firstWords = ["BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE"];
-
     /// <summary>The keywords that SQLite accepts as names only in quotes.</summary>
     private static readonly FrozenSet<string> _reserved = (
         "ADD ALL ALTER AND AS AUTOINCREMENT BETWEEN CASE CHECK COLLATE COMMIT CONSTRAINT CREATE DEFAULT DEFERRABLE DELETE DISTINCT DROP "
@@ -49,21 +47,14 @@ internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode 
         .Split(' ')
         .ToFrozenSet(StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>Whether such a statement can begin with a word, which is in upper case.</summary>
+    public static bool BeginsWith(string word) => word is "BEGIN" or "COMMIT" or "END" or "ROLLBACK" or "SAVEPOINT" or "RELEASE";
+
     /// <summary>Parses a statement. Returns null for other statements and for invalid ones (<see cref="FindSyntaxError"/>).</summary>
     public static TransactionControl? Parse(string sql)
     {
-        var tokens = new SqlTokens(sql);
-        while (tokens.TakeSymbol(';')) { }
-
-        var control = Read(tokens);
-        if (control is null)
-        {
-            return null;
-        }
-
-        while (tokens.TakeSymbol(';')) { }
-
-        return tokens.AtEnd ? control : null;
+        var tokens = new SqlTokens(sql).SkipSemicolons();
+        return Read(tokens) is { } control && tokens.SkipSemicolons().AtEnd ? control : null;
     }
 
     /// <summary>
@@ -72,10 +63,9 @@ internal sealed record TransactionControl(TransactionVerb Verb, TransactionMode 
     /// </summary>
     public static string? FindSyntaxError(string sql)
     {
-        var tokens = new SqlTokens(sql);
-        while (tokens.TakeSymbol(';')) { }
-
-        if (!_firstWords.Any(tokens.IsKeyword) || (Read(tokens) is not null && (tokens.AtEnd || tokens.TakeSymbol(';'))))
+        var tokens = new SqlTokens(sql).SkipSemicolons();
+        var isControl = tokens.Current is (SqlTokenKind.Word, var word) && BeginsWith(word.ToUpperInvariant());
+        if (!isControl || (Read(tokens) is not null && (tokens.AtEnd || tokens.TakeSymbol(';'))))
         {
             return null;
         }

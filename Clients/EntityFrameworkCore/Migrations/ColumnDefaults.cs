@@ -82,7 +82,7 @@ internal sealed class ColumnDefaults
     {
         foreach (var statement in StatementSplitter.Split(script))
         {
-            var names = statement.FirstWords(count: 10);
+            var names = new StatementShape(statement.Text).FirstWords(count: 10);
             if (names is ["ALTER" or "DROP", "TABLE", ..])
             {
                 foreach (var (_, columns) in _tables.Where(table => Mentions(table.Key)))

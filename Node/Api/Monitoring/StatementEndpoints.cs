@@ -119,7 +119,8 @@ internal static class StatementEndpoints
         }
     }
 
-    private static bool IsPlanned(ScriptStatement statement) => statement.Verb is "SELECT" or "INSERT" or "REPLACE" or "UPDATE" or "DELETE";
+    private static bool IsPlanned(ScriptStatement statement) =>
+        new StatementShape(statement.Text) is { Verb: "SELECT" } or { ChangesRows: true };
 }
 
 /// <summary>The response of <c>GET /statements</c>.</summary>

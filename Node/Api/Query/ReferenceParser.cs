@@ -68,13 +68,7 @@ internal static class ReferenceParser
     /// <exception cref="RequestRejectedException">The statement returns such rows.</exception>
     public static void RequireRepeatable(string sql, string where)
     {
-        var tokens = new SqlTokens(sql);
-        while (tokens.TakeSymbol(';'))
-        {
-            // SQLite skips empty statements.
-        }
-
-        if (tokens.IsKeyword("PRAGMA") || tokens.IsKeyword("EXPLAIN"))
+        if (new StatementShape(sql).FirstWord is "PRAGMA" or "EXPLAIN")
         {
             throw StrictJson.Bad(
                 $"\"{where}\" depends on the result of PRAGMA or EXPLAIN, which can differ between nodes. Nothing was done; use SELECT."

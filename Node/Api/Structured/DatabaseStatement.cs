@@ -15,8 +15,7 @@ internal static class DatabaseStatement
     /// <exception cref="RequestRejectedException">The statement is invalid, or the database cannot be created or dropped.</exception>
     public static Operation? Parse(string sql)
     {
-        var tokens = new SqlTokens(sql);
-        SkipSemicolons(tokens);
+        var tokens = new SqlTokens(sql).SkipSemicolons();
         var isCreate = tokens.TakeKeyword("CREATE");
         if ((!isCreate && !tokens.TakeKeyword("DROP")) || !tokens.TakeKeyword("DATABASE"))
         {
@@ -35,8 +34,7 @@ internal static class DatabaseStatement
         var name = TakeName(tokens, form);
         var template = isCreate && tokens.TakeKeyword("TEMPLATE") ? TakeName(tokens, form) : null;
         var foreignKeys = !isCreate || template is not null || !tokens.TakeKeyword("WITH") || TakeForeignKeys(tokens, form);
-        SkipSemicolons(tokens);
-        return tokens.AtEnd
+        return tokens.SkipSemicolons().AtEnd
             ? Operation(name, isCreate, isLenient, foreignKeys, template)
             : throw Bad(
                 $"Unexpected text after the statement: {form}. Send one such statement per request, and quote names "
@@ -94,11 +92,6 @@ internal static class DatabaseStatement
         }
 
         throw Bad($"\"WITH\" must be followed by \"foreign_keys = off\" or \"on\" (the default): {form}. Nothing was done.");
-    }
-
-    private static void SkipSemicolons(SqlTokens tokens)
-    {
-        while (tokens.TakeSymbol(';')) { }
     }
 
     private static RequestRejectedException Bad(string detail) => new(FailureCode.BadRequest, detail);

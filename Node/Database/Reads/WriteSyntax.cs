@@ -12,12 +12,11 @@ internal static class WriteSyntax
     /// <summary>Whether the statement is not a query, if it is valid at all.</summary>
     public static bool IsWrite(string sql) =>
         !sql.StartsWith("SELECT", StringComparison.OrdinalIgnoreCase)
-        && new ScriptStatement(sql, 1).Verb switch
+        && new StatementShape(sql) switch
         {
-            "INSERT" or "REPLACE" or "UPDATE" or "DELETE" or "CREATE" or "ALTER" or "DROP" or "ANALYZE" or "REINDEX" or "VACUUM" => true,
-            "PRAGMA" => Pragma.Parse(sql) is { Argument: not null } pragma
+            { Pragma: { } pragma } => pragma.Argument is not null
                 && PragmaRules.UseOf(pragma.Name) is PragmaUse.Stored or PragmaUse.Transaction,
-            _ => false,
+            var shape => shape.ChangesRows || shape.MayChangeSchema || shape.FirstWord is "VACUUM",
         };
 
     /// <summary>

@@ -126,7 +126,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         var bytes = Encoding.UTF8.GetBytes(sql + "\0");
         int code;
         nint handle;
-        ReadOnlySpan<byte> rest;
+        string rest;
         StatementKind kind;
         fixed (byte* text = bytes)
         {
@@ -140,7 +140,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
                 connection.Sqlite.sqlite3_stmt_isexplain(handle)
             );
             authorizer.Bypass = true;
-            rest = code != Sqlite3.Ok ? [] : SqlTail.SkipBlank(bytes.AsSpan((int)(tail - text)..^1));
+            rest = code != Sqlite3.Ok ? "" : Encoding.UTF8.GetString(bytes.AsSpan((int)(tail - text)..^1));
         }
 
         var isVacuum = kind == StatementKind.Schema && new SqlTokens(sql).IsKeyword(StatementSummary.Vacuum.Operation);
@@ -148,13 +148,13 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             connection.Limit.Exceeded is { } exceeded ? exceeded
             : code != Sqlite3.Ok ? SqlAdvice.Complete(SqliteErrors.ToFailure(connection, code), connection, sql)
             : handle == 0 ? new(FailureCode.BadRequest, "The SQL text contains no statement.")
-            : !rest.IsEmpty
+            : rest.Length > 0 && !new SqlTokens(rest).SkipSemicolons().AtEnd
                 ? new(
                     FailureCode.BadRequest,
                     "The SQL text contains more than one statement; send them in \"transaction\", which executes all or none of them."
                 )
             : authorizer.Refusal is { } refusal ? new(FailureCode.Forbidden, refusal)
-            : isVacuum && HasInto(sql)
+            : isVacuum && new SqlTokens(sql).SkipPast("INTO")
                 ? new(FailureCode.Forbidden, "VACUUM INTO is not available; copy the database with a backup instead.")
             : null;
         if (failure is not null)
@@ -179,16 +179,5 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],
         };
         return true;
-    }
-
-    private static bool HasInto(string vacuum)
-    {
-        var tokens = new SqlTokens(vacuum);
-        while (!tokens.AtEnd && !tokens.IsKeyword("INTO"))
-        {
-            _ = tokens.Take();
-        }
-
-        return !tokens.AtEnd;
     }
 }

@@ -34,8 +34,7 @@ internal static class TemporarySchema
         );
 
     /// <summary>Whether a statement is <c>DROP ... temp.name</c>. SQLite reports no operation if there is nothing to drop.</summary>
-    public static bool IsDrop(string sql) =>
-        new ScriptStatement(sql, 1).FirstWords(6) is ["DROP", _, "IF", "EXISTS", "TEMP" or "temp", "."];
+    public static bool IsDrop(string sql) => new StatementShape(sql).FirstWords(6) is ["DROP", _, "IF", "EXISTS", "TEMP" or "temp", "."];
 
     /// <summary>Checks the temporary schema after each statement that changes any schema.</summary>
     /// <returns>Why the statement must be undone, or null.</returns>

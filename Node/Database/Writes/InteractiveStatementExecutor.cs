@@ -96,7 +96,7 @@ internal sealed class InteractiveStatementExecutor(
             failure = RunLimited(statement, rights, collectRows: !isLogged, out result);
         }
 
-        if (failure?.Code == FailureCode.Forbidden && !isLogged && new ScriptStatement(statement.Sql, 1).Verb == "SELECT")
+        if (failure?.Code == FailureCode.Forbidden && !isLogged && new StatementShape(statement.Sql).Verb == "SELECT")
         {
             // It may only use something that writes cannot use, such as pragma_table_info().
             kind = InteractiveStatementKind.Read;

@@ -25,19 +25,8 @@ internal static partial class SqlNormalizer
         while (!tokens.AtEnd)
         {
             var (range, isApart) = (tokens.CurrentRange, tokens.CurrentRange.Start.Value > tokens.PreviousEnd);
-            var token = tokens.Take();
-            var isParameter = token is (SqlTokenKind.Symbol, "?" or ":" or "@" or "$");
-            if (isParameter && tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Number or SqlTokenKind.Broken && IsAttached())
-            {
-                tokens.Take();
-            }
-
-            text.Append(isApart && text.Length > 0 ? " " : "")
-                .Append(
-                    isParameter || token.Kind is not (SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Symbol)
-                        ? "?"
-                        : read.AsSpan(range)
-                );
+            var isKept = tokens.Take().Kind is SqlTokenKind.Word or SqlTokenKind.Name or SqlTokenKind.Symbol;
+            text.Append(isApart && text.Length > 0 ? " " : "").Append(isKept ? read.AsSpan(range) : "?");
         }
 
         var result = Lists().Replace(text.ToString().TrimEnd(';', ' '), "${first}");
@@ -50,8 +39,6 @@ internal static partial class SqlNormalizer
         return result.Length > LengthMax ? string.Concat(result.AsSpan(0, LengthMax), Cut)
             : read.Length < sql.Length ? result + Cut
             : result;
-
-        bool IsAttached() => tokens.CurrentRange.Start.Value == tokens.PreviousEnd;
     }
 
     /// <summary>The values after <c>IN</c>, and the rows after <c>VALUES</c>.</summary>

@@ -60,7 +60,7 @@ public sealed class StatementSplitterTests
     [InlineData("WITH a AS (SELECT 1), \"insert\" (b) AS (DELETE) SELECT * FROM a", "SELECT")]
     [InlineData("WITH RECURSIVE a AS NOT MATERIALIZED (SELECT 1) /* SELECT */ delete FROM t", "DELETE")]
     [InlineData("WITH", "WITH")]
-    public void The_verb_is_the_main_keyword_of_a_statement(string sql, string verb) => new ScriptStatement(sql, 1).Verb.Should().Be(verb);
+    public void The_verb_is_the_main_keyword_of_a_statement(string sql, string verb) => new StatementShape(sql).Verb.Should().Be(verb);
 
     [Fact]
     public async Task Scripts_can_contain_shell_commands_between_statements()
