@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using System.Runtime.InteropServices;
+using DistDb.Data;
 using DistDb.Node;
 using DistDb.Tools.Client;
 
@@ -50,6 +51,10 @@ internal static class ToolRunner
                 catch (NodeProblemException e)
                 {
                     return Fail(parsed, e.Message, ExitCode.Failure);
+                }
+                catch (DistDbException e)
+                {
+                    return Fail(parsed, e.Message, e.Code == DistDbException.Unreachable ? ExitCode.Unreachable : ExitCode.Failure);
                 }
                 catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
                 {

@@ -46,14 +46,14 @@ internal static class Workload
         await RemoveAsync(client, cluster, cancellation).ConfigureAwait(false);
         var master = Master(cluster);
         await client
-            .ExecAsync(
+            .RunAsync(
                 master,
                 NodeRequest.Exec("CREATE TABLE bench_writes (id INTEGER PRIMARY KEY, client INTEGER, value TEXT)"),
                 cancellation
             )
             .ConfigureAwait(false);
         await client
-            .ExecAsync(master, NodeRequest.Exec("CREATE TABLE bench_reads (id INTEGER PRIMARY KEY, value TEXT)"), cancellation)
+            .RunAsync(master, NodeRequest.Exec("CREATE TABLE bench_reads (id INTEGER PRIMARY KEY, value TEXT)"), cancellation)
             .ConfigureAwait(false);
         var fill = NodeRequest.Exec(
             """
@@ -63,11 +63,11 @@ internal static class Workload
             SqlValue.From(ReadableRows),
             SqlValue.From(_value)
         );
-        var index = await client.ExecAsync(master, fill, cancellation).ConfigureAwait(false);
+        var index = await client.RunAsync(master, fill, cancellation).ConfigureAwait(false);
         foreach (var node in cluster.Nodes)
         {
             await client
-                .QueryAsync(new(node.Address), NodeRequest.Query("SELECT 1") with { MinIndex = index }, cancellation)
+                .RunAsync(new(node.Address), NodeRequest.Query("SELECT 1") with { MinIndex = index }, cancellation)
                 .ConfigureAwait(false);
         }
     }
@@ -77,7 +77,7 @@ internal static class Workload
     {
         foreach (var table in new[] { "bench_writes", "bench_reads" })
         {
-            await client.ExecAsync(Master(cluster), NodeRequest.Exec($"DROP TABLE IF EXISTS {table}"), cancellation).ConfigureAwait(false);
+            await client.RunAsync(Master(cluster), NodeRequest.Exec($"DROP TABLE IF EXISTS {table}"), cancellation).ConfigureAwait(false);
         }
     }
 

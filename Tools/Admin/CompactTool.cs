@@ -51,25 +51,13 @@ internal static class CompactTool
     )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+        var provider = cluster.CreateProviderCluster(retryTime: TimeSpan.Zero);
         foreach (var name in database is null ? await ListAsync(cluster, cancellation) : [database])
         {
-            var (query, vacuum) = (
-                NodeRequest.Query(SpaceSql) with
-                {
-                    Database = name,
-                },
-                NodeRequest.Exec("VACUUM") with
-                {
-                    Database = name,
-                    Timeout = settings.TimeoutOr(_timeout),
-                }
-            );
-            var before = await cluster.SendAsync(n => cluster.Client.QueryAsync(n, query, cancellation), cancellation);
-            var index = await cluster.SendAsync(n => cluster.Client.ExecAsync(n, vacuum, cancellation), cancellation);
-            var after = await cluster.SendAsync(
-                n => cluster.Client.QueryAsync(n, query with { MinIndex = index }, cancellation),
-                cancellation
-            );
+            await using var connection = ToolSql.Open(provider, name, settings.TimeoutOr(_timeout));
+            var before = await connection.QueryAsync(SpaceSql, cancellation);
+            await connection.ExecuteAsync("VACUUM", cancellation);
+            var after = await connection.QueryAsync(SpaceSql, cancellation);
             var unused = Math.Max(0, before.Rows[0][0].Integer - after.Rows[0][1].Integer);
             var line =
                 settings.Json ? new JsonObject { ["database"] = name, ["unused_bytes"] = unused }.ToJsonString()

@@ -1,4 +1,3 @@
-using System.Globalization;
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Tools.Client;
@@ -12,12 +11,9 @@ namespace DistDb.Tools.Backup;
 /// </summary>
 internal sealed class CsvImport(ClusterConnection cluster, string database, string table, string path, char separator)
 {
-    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(30);
 
-    private readonly string _id = Guid.NewGuid().ToString("n");
-    private int _step;
-
-    private string DraftName => $"{table}_import_{_id[..8]}";
+    private string DraftName { get; } = $"{table}_import_{Guid.NewGuid().ToString("n")[..8]}";
 
     private string Draft => SqlName.Quote(DraftName);
 
@@ -32,36 +28,35 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     /// <param name="cancellation">Cancels the import; no rows are imported.</param>
     /// <returns>The number of imported rows.</returns>
     /// <exception cref="InvalidDataException">The file is not valid CSV.</exception>
-    /// <exception cref="NodeException">The import failed.</exception>
-    /// <exception cref="ToolException">The rows could not be sent.</exception>
+    /// <exception cref="DistDbException">The import failed.</exception>
+    /// <exception cref="ToolException">The rows could not be sent, or the table has rejected them.</exception>
     public async Task<long> RunAsync(Action<long> onProgress, CancellationToken cancellation)
     {
         var columns = ReadColumns();
-        var isNew = !await FindTargetsAsync(columns, cancellation);
+        await using var connection = cluster.Connect(database, StatementTimeout, _retryTime);
+        connection.Consistency = DistDbConsistency.Strong;
+        var isNew = !await FindTargetsAsync(connection, columns, cancellation);
 
         // A column without a type stores values unchanged; the target table's types apply when the rows are moved there.
         var declared = string.Join(", ", columns.Select(c => $"{SqlName.Quote(c.Name)} {(isNew ? c.InferredType : "")}"));
-        await DoAsync(NodeRequest.Exec($"CREATE TABLE {Draft} ({declared})"), cancellation);
+        await connection.ExecuteAsync($"CREATE TABLE {Draft} ({declared})", cancellation);
         try
         {
-            var count = await SendRowsAsync(columns, onProgress, cancellation);
+            var count = await SendRowsAsync(connection, columns, onProgress, cancellation);
             var names = string.Join(", ", columns.Select(c => SqlName.Quote(c.Name)));
             var target = SqlName.Quote(table);
-            await DoAsync(
+            await connection.ExecuteAsync(
                 isNew
-                    ? NodeRequest.Exec($"ALTER TABLE {Draft} RENAME TO {target}")
-                    : NodeRequest.All([
-                        $"INSERT INTO {target} ({names}) SELECT {names} FROM {Draft} ORDER BY rowid",
-                        $"DROP TABLE {Draft}",
-                    ]),
+                    ? $"ALTER TABLE {Draft} RENAME TO {target}"
+                    : $"INSERT INTO {target} ({names}) SELECT {names} FROM {Draft} ORDER BY rowid; DROP TABLE {Draft}",
                 cancellation
             );
             return count;
         }
         catch (Exception e)
         {
-            await DropDraftAsync(e);
-            if (e is NodeProblemException { Code: "constraint" or "sql_error" })
+            await DropDraftAsync(connection, e);
+            if (e is DistDbException { Code: "constraint" or "sql_error" })
             {
                 var advice = $"Nothing was imported; correct the rows of {path}, or the table \"{table}\".";
                 throw new ToolException($"{e.Message.TrimEnd('.')}. {advice}", ExitCode.Failure);
@@ -72,13 +67,13 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     }
 
     /// <summary>Drops the temporary table after a failure. If this fails too, the error reports both failures.</summary>
-    private async Task DropDraftAsync(Exception failure)
+    private async Task DropDraftAsync(DistDbConnection connection, Exception failure)
     {
         try
         {
-            await DoAsync(NodeRequest.Exec($"DROP TABLE IF EXISTS {Draft}"), CancellationToken.None);
+            await connection.ExecuteAsync($"DROP TABLE IF EXISTS {Draft}", CancellationToken.None);
         }
-        catch (NodeException e)
+        catch (DistDbException e)
         {
             throw new ToolException(
                 $"{failure.Message.TrimEnd('.')}. The temporary table {Draft} could not be dropped either "
@@ -139,20 +134,20 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         }
     }
 
-    private async Task<long> SendRowsAsync(List<CsvColumn> columns, Action<long> onProgress, CancellationToken cancellation)
+    private async Task<long> SendRowsAsync(
+        DistDbConnection connection,
+        List<CsvColumn> columns,
+        Action<long> onProgress,
+        CancellationToken cancellation
+    )
     {
         using var text = Utf8Text.Open(path);
         var reader = new CsvReader(text, separator);
         _ = ReadHeader(reader);
-        await using var connection = new DistDbConnection(
-            new DistDbConnectionStringBuilder { Database = database }.ConnectionString,
-            cluster.CreateProviderCluster(_timeout)
-        );
-        await connection.OpenAsync(cancellation);
         using var copy = new DistDbBulkCopy(connection)
         {
             DestinationTableName = DraftName,
-            BulkCopyTimeout = (int)Math.Ceiling(StatementTimeout.TotalSeconds),
+            BulkCopyTimeout = connection.DefaultTimeout,
             NotifyAfter = 1,
         };
         copy.DistDbRowsCopied += (_, _) => onProgress(((FileStream)text.BaseStream).Position);
@@ -166,10 +161,6 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             // The provider's advice names the rows that it has written, but those are only in the temporary table.
             e.Advice = "No rows were imported.";
             throw new ToolException(e.Message, ExitCode.Failure);
-        }
-        finally
-        {
-            connection.Cluster.Network.Close();
         }
 
         ValueTask<bool> ReadAsync(List<SqlValue> values, CancellationToken _)
@@ -199,15 +190,14 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     /// <summary>Reads the column declarations of the target table.</summary>
     /// <returns>False if the table does not exist.</returns>
     /// <exception cref="InvalidDataException">The table lacks one of the columns.</exception>
-    private async Task<bool> FindTargetsAsync(List<CsvColumn> columns, CancellationToken cancellation)
+    private async Task<bool> FindTargetsAsync(DistDbConnection connection, List<CsvColumn> columns, CancellationToken cancellation)
     {
         const string Sql = """
             SELECT info.name, info.type, info."notnull",
                 (SELECT max(strict) FROM pragma_table_list WHERE schema = 'main' AND name = ?1 COLLATE NOCASE)
             FROM pragma_table_xinfo(?1) AS info
             """;
-        var request = NodeRequest.Query(Sql, SqlValue.From(table)) with { Database = database, Consistency = "strong" };
-        var answer = await cluster.SendAsync(node => cluster.Client.QueryAsync(node, request, cancellation), cancellation, _timeout);
+        var answer = await connection.QueryAsync(Sql, cancellation, table);
         if (answer.Rows.Count == 0)
         {
             return false;
@@ -226,16 +216,5 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         }
 
         return true;
-    }
-
-    private Task<long> DoAsync(NodeRequest request, CancellationToken cancellation)
-    {
-        var step = request with
-        {
-            Database = database,
-            Timeout = StatementTimeout,
-            Id = string.Create(CultureInfo.InvariantCulture, $"import-{_id}-{_step++}"),
-        };
-        return cluster.SendAsync(node => cluster.Client.ExecAsync(node, step, cancellation), cancellation, _timeout);
     }
 }

@@ -29,7 +29,7 @@ internal sealed class Replay(
     public PointInTimeTarget Target { get; private set; } = target;
 
     /// <summary>Asks the cluster where its log ends, which shows at once whether its archive is complete.</summary>
-    /// <exception cref="NodeException">No majority is available.</exception>
+    /// <exception cref="Data.DistDbException">No majority is available.</exception>
     public async Task ConfirmEndAsync(ConnectionSettings settings, CancellationToken cancellation)
     {
         if (Target.TimeMs is null && Target != PointInTimeTarget.Last)
@@ -39,10 +39,11 @@ internal sealed class Replay(
 
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
         var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong" };
-        var rows = await cluster.SendAsync(node => cluster.Client.QueryAsync(node, read, cancellation), cancellation);
-        var status = await cluster.Client.GetStatusAsync(cluster.Current, cancellation);
-        LogEnd? end = status.ClusterId is { } id ? new(id, rows.Index, nowMs) : null;
+        await using var connection = cluster.Connect("main", settings.Timeout);
+        connection.Consistency = Data.DistDbConsistency.Strong;
+        await connection.QueryAsync("SELECT 1", cancellation);
+        var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
+        LogEnd? end = status.ClusterId is { } id ? new(id, connection.Cluster.Index, nowMs) : null;
         (Target, _endAfterLast) = Target.TimeMs is null ? (Target, end) : (Target with { CurrentEnd = end }, null);
     }
 

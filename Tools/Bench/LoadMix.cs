@@ -136,7 +136,7 @@ internal sealed class LoadTable
         {
             try
             {
-                await cluster.Client.QueryAsync(
+                await cluster.Client.RunAsync(
                     node,
                     NodeRequest.Query("SELECT 1") with
                     {
@@ -174,7 +174,7 @@ internal sealed class LoadTable
                 Database = database,
                 Id = RandomNumberGenerator.GetHexString(24, lowercase: true),
             };
-            return cluster.SendAsync(node => cluster.Client.ExecAsync(node, request, cancellation), cancellation, timeout);
+            return cluster.SendAsync(node => cluster.Client.RunAsync(node, request, cancellation), cancellation, timeout);
         }
     }
 
@@ -187,7 +187,7 @@ internal sealed class LoadTable
             Database = _ownsDatabase ? "main" : Database,
             Id = RandomNumberGenerator.GetHexString(24, lowercase: true),
         };
-        return cluster.SendAsync(node => cluster.Client.ExecAsync(node, request, cancellation), cancellation, timeout);
+        return cluster.SendAsync(node => cluster.Client.RunAsync(node, request, cancellation), cancellation, timeout);
     }
 
     /// <summary>Builds a request for an operation on one or two rows.</summary>

@@ -71,7 +71,7 @@ internal static class SendDummyTool
                 var limit = TimeSpan.FromSeconds(parsed.GetValue(retryFor));
                 var cluster = await connection.SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
                 var targets = Targets(connection, cluster, parsed.GetValue(to));
-                await CreateTableAsync(connection, cluster, limit, cancellation);
+                await CreateTableAsync(connection, cluster, settings.Timeout, limit, cancellation);
 
                 var run = new Run(connection.Client, targets, limit, parsed.GetValue(count), parsed.GetValue(prefix)!);
                 var output = parsed.InvocationConfiguration.Output;
@@ -124,13 +124,14 @@ internal static class SendDummyTool
     private static async Task CreateTableAsync(
         ClusterConnection connection,
         ClusterStatus cluster,
+        TimeSpan timeout,
         TimeSpan limit,
         CancellationToken cancellation
     )
     {
         var client = connection.Client;
-        var look = NodeRequest.Query("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'users'");
-        var existing = await connection.SendAsync(node => client.QueryAsync(node, look, cancellation), cancellation);
+        await using var main = connection.Connect("main", timeout);
+        var existing = await main.QueryAsync("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = 'users'", cancellation);
         if (existing.Rows.Count > 0)
         {
             return;
@@ -142,7 +143,7 @@ internal static class SendDummyTool
         var address = connection.AddressOf(master.Address);
         try
         {
-            await Failover.SendAsync([address], 0, limit, node => client.ExecAsync(node, create, cancellation), cancellation);
+            await Failover.SendAsync([address], 0, limit, node => client.RunAsync(node, create, cancellation), cancellation);
         }
         catch (NodeException e)
         {
@@ -234,7 +235,7 @@ internal static class SendDummyTool
                 };
                 try
                 {
-                    await Failover.SendAsync(targets, i, limit, node => client.ExecAsync(node, insert, cancellation), cancellation);
+                    await Failover.SendAsync(targets, i, limit, node => client.RunAsync(node, insert, cancellation), cancellation);
                     Interlocked.Increment(ref _inserted);
                 }
                 catch (NodeException e)

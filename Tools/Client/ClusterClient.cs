@@ -15,8 +15,8 @@ using DistDb.Node.Tls;
 namespace DistDb.Tools.Client;
 
 /// <summary>
-/// An HTTP client for the nodes of a cluster. It keeps connections open and shares them; one instance can serve any number of concurrent
-/// tasks. It never retries: only the caller knows which requests are safe to repeat.
+/// An HTTP client for the administrative requests of a cluster. It keeps connections open and shares them; one instance can serve any
+/// number of concurrent tasks. It never retries: only the caller knows which requests are safe to repeat.
 /// </summary>
 internal sealed class ClusterClient : IDisposable
 {
@@ -56,8 +56,16 @@ internal sealed class ClusterClient : IDisposable
         };
     }
 
-    /// <summary>Sends requests with the token and the certificates of this client, and without a timeout.</summary>
-    public HttpClient Http => _http;
+    /// <summary>Creates the provider's state for some nodes, with the token and the CAs of this client. The caller closes it.</summary>
+    /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
+    public Data.Cluster CreateProviderCluster(Uri[] nodes, TimeSpan retryTime) =>
+        new(nodes, token: null, _http)
+        {
+            RetryTimeMax = retryTime,
+
+            // The tool has contacted a node already, and does not need the version.
+            ServerVersion = "",
+        };
 
     /// <summary>Gets the status of a node.</summary>
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
@@ -221,17 +229,18 @@ internal sealed class ClusterClient : IDisposable
             cancellation
         );
 
-    /// <summary>Runs a query.</summary>
-    /// <exception cref="NodeException">The query failed.</exception>
-    public Task<RowsAnswer> QueryAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
-        SendAsync(node, Post(node, request), RowsAnswer.Read, cancellation);
+    /// <summary>Sends a statement to the JSON API, for the tools that put load on it. All others use the provider.</summary>
+    /// <returns>The log index of the response.</returns>
+    /// <exception cref="NodeException">The request failed, or its outcome is unknown; <see cref="NodeException.IsTransient"/> says whether
+    /// to repeat it.</exception>
+    public Task<long> RunAsync(Uri node, NodeRequest request, CancellationToken cancellation)
+    {
+        var message = Post(node, "/query", request.ToJson());
 
-    /// <summary>Runs a write and waits until it is committed.</summary>
-    /// <returns>The log index of the write.</returns>
-    /// <exception cref="NodeException">The write failed, or its outcome is unknown; <see cref="NodeException.IsTransient"/> says whether to
-    /// repeat it.</exception>
-    public Task<long> ExecAsync(Uri node, NodeRequest request, CancellationToken cancellation) =>
-        SendAsync(node, Post(node, request), answer => answer.GetProperty("index").GetInt64(), cancellation);
+        // A follower executes a write after the leader, so it can take twice its limit.
+        message.Options.Set(_waitOption, _timeout + (2 * request.Timeout.GetValueOrDefault()));
+        return SendAsync(node, message, answer => answer.GetProperty("index").GetInt64(), cancellation);
+    }
 
     /// <summary>Gets databases, sorted by name.</summary>
     /// <param name="names">Patterns with <c>*</c> and <c>?</c>, separated by commas.</param>
@@ -411,16 +420,6 @@ internal sealed class ClusterClient : IDisposable
         Func<JsonElement, T> read,
         CancellationToken cancellation
     ) => SendAsync(node, Post(node, path, body), read, cancellation);
-
-    /// <summary>How long to wait for a response. A follower executes a write after the leader, so it can take twice its limit.</summary>
-    private TimeSpan WaitFor(NodeRequest request) => _timeout + (2 * request.Timeout.GetValueOrDefault());
-
-    private HttpRequestMessage Post(Uri node, NodeRequest request)
-    {
-        var message = Post(node, "/query", request.ToJson());
-        message.Options.Set(_waitOption, WaitFor(request));
-        return message;
-    }
 
     private static HttpRequestMessage Post(Uri node, string path, ReadOnlyMemory<byte> body) =>
         new(HttpMethod.Post, new Uri(node, path))

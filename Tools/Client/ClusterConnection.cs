@@ -1,12 +1,16 @@
+using DistDb.Data;
+
 namespace DistDb.Tools.Client;
 
 /// <summary>
 /// A connection to a cluster: the known nodes and the current one. The member list comes from the current node. If that node fails, the
-/// first other node that responds becomes the current one. Not thread-safe.
+/// first other node that responds becomes the current one. Statements go through the ADO.NET provider,
+/// and administrative requests through <see cref="SendAsync"/>. Not thread-safe.
 /// </summary>
 internal sealed class ClusterConnection : IDisposable
 {
     private readonly ConnectionSettings _settings;
+    private readonly List<Data.Cluster> _providers = [];
     private List<Uri> _nodes;
 
     private ClusterConnection(ConnectionSettings settings, ClusterClient client, Uri current)
@@ -80,16 +84,19 @@ internal sealed class ClusterConnection : IDisposable
         ];
     }
 
-    /// <summary>Creates the state for connections of the ADO.NET provider, which begin at the current node.</summary>
+    /// <summary>Creates the state for connections of the provider, which begin at the current node. Dispose closes it.</summary>
     /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
-    public Data.Cluster CreateProviderCluster(TimeSpan retryTime) =>
-        new([.. Nodes.Prepend(Current).DistinctBy(node => node.Authority)], token: null, Client.Http)
-        {
-            RetryTimeMax = retryTime,
+    public Data.Cluster CreateProviderCluster(TimeSpan retryTime)
+    {
+        _providers.Add(Client.CreateProviderCluster([.. Nodes.Prepend(Current).DistinctBy(node => node.Authority)], retryTime));
+        return _providers[^1];
+    }
 
-            // The tool has contacted a node already, and does not need the version.
-            ServerVersion = "",
-        };
+    /// <summary>Opens a connection for statements. That sends nothing.</summary>
+    /// <param name="timeout">The time limit of its statements and transactions.</param>
+    /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
+    public DistDbConnection Connect(string database, TimeSpan timeout, TimeSpan retryTime = default) =>
+        ToolSql.Open(CreateProviderCluster(retryTime), database, timeout);
 
     /// <summary>Normalizes a node's address, because users write localhost and nodes report 127.0.0.1.</summary>
     private static string PlaceOf(Uri node) => node.IsLoopback ? $"localhost:{node.Port}" : node.Authority;
@@ -153,7 +160,11 @@ internal sealed class ClusterConnection : IDisposable
             : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);
     }
 
-    public void Dispose() => Client.Dispose();
+    public void Dispose()
+    {
+        _providers.ForEach(provider => provider.Close());
+        Client.Dispose();
+    }
 
     private async Task<T> AskMasterAsync<T>(
         NodeProblemException refusal,

@@ -3,8 +3,8 @@ using DistDb.Data.Core;
 namespace DistDb.Tools.Client;
 
 /// <summary>
-/// Sends a request to one node after another until one succeeds. This is the only place where tools retry. Use it only for requests that
-/// are safe to repeat: reads, idempotent requests, and writes with an idempotency key.
+/// Sends an HTTP request to one node after another until one succeeds; the provider does that itself for statements. Use it only for
+/// requests that are safe to repeat: reads, idempotent requests, and writes with an idempotency key.
 /// </summary>
 internal static class Failover
 {

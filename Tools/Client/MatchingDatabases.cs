@@ -9,7 +9,7 @@ namespace DistDb.Tools.Client;
 /// The databases whose names match the option <c>--databases</c>. Their connections share one WebSocket to each node. All members but
 /// <see cref="ListAsync"/> and <see cref="RequireAsync"/> are thread-safe.
 /// </summary>
-internal sealed class MatchingDatabases : IDisposable
+internal sealed class MatchingDatabases
 {
     /// <summary>The most names in a line that only gives an overview.</summary>
     private const int NamesShownMax = 10;
@@ -18,7 +18,6 @@ internal sealed class MatchingDatabases : IDisposable
     private readonly Data.Cluster _provider;
     private readonly string _pattern;
     private readonly TimeSpan _timeout;
-    private readonly string _connectionString;
 
     /// <param name="cluster">The cluster.</param>
     /// <param name="pattern">A name, in which <c>*</c> stands for any characters, and <c>?</c> for one.</param>
@@ -28,7 +27,6 @@ internal sealed class MatchingDatabases : IDisposable
     {
         (_cluster, _pattern, _timeout) = (cluster, pattern, timeout);
         _provider = cluster.CreateProviderCluster(retryTime);
-        _connectionString = new DistDbConnectionStringBuilder { CommandTimeout = (int)timeout.TotalSeconds }.ConnectionString;
     }
 
     /// <summary>Creates the option for the pattern.</summary>
@@ -70,13 +68,8 @@ internal sealed class MatchingDatabases : IDisposable
     /// <param name="consistency">The consistency of its reads.</param>
     public DistDbConnection Open(string database, DistDbConsistency consistency)
     {
-        var connection = new DistDbConnection(_connectionString, _provider)
-        {
-            Consistency = consistency,
-            Session = { TransactionDuration = _timeout },
-        };
-        connection.ChangeDatabase(database);
-        connection.Open();
+        var connection = ToolSql.Open(_provider, database, _timeout);
+        connection.Consistency = consistency;
         return connection;
     }
 
@@ -86,9 +79,6 @@ internal sealed class MatchingDatabases : IDisposable
         failure.Code == "no_such_database"
         // A token for some databases loses the dropped one, and the node then does not reveal whether it exists.
         || (failure is { Code: "forbidden", Server: { } node } && await ReadListAsync(node, database, cancellation) is []);
-
-    /// <summary>Closes the WebSockets.</summary>
-    public void Dispose() => _provider.Network.Close();
 
     private async Task<List<DatabaseAnswer>> ReadListAsync(Uri node, string pattern, CancellationToken cancellation) =>
         (await _cluster.Client.GetDatabasesAsync(node, pattern, hasDetails: false, cancellation)).FindAll(database =>

@@ -4,7 +4,7 @@ using DistDb.Data.Core;
 
 namespace DistDb.Tools.Client;
 
-/// <summary>The body of <c>POST /query</c>, limited to the fields used by the tools.</summary>
+/// <summary>The body of <c>POST /query</c>, limited to the fields that the load generators use.</summary>
 /// <param name="Command"><c>query</c> for reads, <c>exec</c> for writes.</param>
 internal sealed record NodeRequest(string Command, string Sql)
 {

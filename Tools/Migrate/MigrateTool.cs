@@ -64,12 +64,7 @@ internal static class MigrateTool
                     : parsed.GetValue(status) ? MigrationMode.Status
                     : MigrationMode.Apply;
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-                using var databases = new MatchingDatabases(
-                    cluster,
-                    parsed.GetValue(pattern)!,
-                    settings.TimeoutOr(_fileTimeout),
-                    _retryTime
-                );
+                var databases = new MatchingDatabases(cluster, parsed.GetValue(pattern)!, settings.TimeoutOr(_fileTimeout), _retryTime);
                 var run = new MigrationRun(databases, files, mode, console.Error)
                 {
                     Parallelism = parsed.GetValue(parallel),

@@ -91,5 +91,5 @@ internal static class MigrationTable
         row is [{ Kind: SqlValueKind.Integer or SqlValueKind.Null }, { Kind: SqlValueKind.Text }, { Kind: SqlValueKind.Text }];
 
     private static async Task<List<SqlValue[]>> QueryAsync(DistDbConnection connection, string sql, CancellationToken cancellation) =>
-        (await QueryRows.ReadAsync(connection, sql, cancellation)).Rows;
+        (await connection.QueryAsync(sql, cancellation)).Rows;
 }

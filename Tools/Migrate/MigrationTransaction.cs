@@ -155,7 +155,7 @@ internal sealed class MigrationTransaction
         CancellationToken cancellation
     )
     {
-        if ((await QueryRows.ReadAsync(connection, FindOrphanSql, cancellation)).Rows is not [[var table, var rowid, var parent]])
+        if ((await connection.QueryAsync(FindOrphanSql, cancellation)).Rows is not [[var table, var rowid, var parent]])
         {
             return;
         }

@@ -97,7 +97,7 @@ internal sealed class ShellCommands
         {
             await command.RunAsync(arguments, cancellation);
         }
-        catch (ToolException e)
+        catch (Exception e) when (e is ToolException or Data.DistDbException)
         {
             // Some commands run a command-line tool. Its failure ends the command, not the shell.
             throw new ShellException(e.Message);

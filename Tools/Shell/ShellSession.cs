@@ -26,12 +26,7 @@ internal sealed class ShellSession : IAsyncDisposable
     {
         (Cluster, Settings, Output, Errors, _isInteractive) = (cluster, settings, output, notes, isInteractive);
         (_notes, _isTerminal) = (ToolConsole.Create(notes), ToolConsole.Create(output).Profile.Out.IsTerminal);
-        var options = new DistDbConnectionStringBuilder { CommandTimeout = (int)Timeout.TotalSeconds };
-        _connection = new(options.ConnectionString, Cluster.CreateProviderCluster(RetryTime))
-        {
-            Session = { TransactionDuration = Timeout },
-        };
-        _connection.Open();
+        _connection = Cluster.Connect("main", Timeout, RetryTime);
     }
 
     /// <summary>How long to retry a request; long enough for an election.</summary>
@@ -241,12 +236,10 @@ internal sealed class ShellSession : IAsyncDisposable
             _connection.MoveTo(Cluster.CreateProviderCluster(RetryTime));
         }
 
-        await using var command = _connection.CreateCommand();
-        command.CommandText = sql;
-        command.Parameters.AddRange(Array.ConvertAll(parameters, value => new DistDbParameter { Value = value }));
+        await using var command = _connection.CreateCommand(sql, parameters);
         try
         {
-            await using var reader = (DistDbDataReader)await command.ExecuteReaderAsync(cancellation);
+            await using var reader = await command.ExecuteReaderAsync(cancellation);
             return await read(reader);
         }
         catch (DistDbException e)

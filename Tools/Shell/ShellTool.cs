@@ -82,7 +82,7 @@ internal static class ShellTool
                 if (parsed.GetValue(pattern) is { } names)
                 {
                     var timeout = settings.TimeoutOr(ShellSession.StatementTimeout);
-                    using var databases = new MatchingDatabases(cluster, names, timeout, ShellSession.RetryTime);
+                    var databases = new MatchingDatabases(cluster, names, timeout, ShellSession.RetryTime);
                     var level = isStrong ? DistDbConsistency.Strong : DistDbConsistency.Local;
                     return await new ManyDatabasesShell(databases, level, mode, output, configuration.Error).RunAsync(
                         scripts,

@@ -1,5 +1,6 @@
+using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.ShowAll;
 
@@ -10,7 +11,7 @@ namespace DistDb.Tools.ShowAll;
 /// <param name="replicas">The replicas; at least one must be readable.</param>
 /// <param name="shownRowsMax">Rows of each table to keep in <see cref="TableContent"/>.</param>
 /// <param name="onlyTable">Compare only this table and its indexes and triggers; null for all tables.</param>
-internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Replica> replicas, int shownRowsMax, string? onlyTable = null)
+internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Replica> replicas, int shownRowsMax, string? onlyTable = null)
 {
     /// <summary>Rows per page. The size is halved if the rows are too large for a response.</summary>
     private const int PageRows = 500;
@@ -24,7 +25,6 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
     /// <summary>AUTOINCREMENT counters. They are not displayed, but a difference would make future rows differ.</summary>
     private const string SequencesSql = "SELECT name, seq FROM sqlite_sequence WHERE substr(name, 1, 8) <> '_distdb_' ORDER BY name";
 
-    private readonly ReplicaReader _reader = new(client);
     private readonly List<Finding> _findings = [];
     private int _tableCount;
     private long _rowCount;
@@ -41,19 +41,19 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
         CancellationToken cancellation
     )
     {
-        _reader.WaitFor(index);
+        source.WaitFor(index);
         foreach (var database in databases.OrderBy(name => name != "main").ThenBy(name => name, StringComparer.Ordinal))
         {
             await CompareDatabaseAsync(database, report, cancellation);
         }
 
-        var (min, max) = _reader.IndexRange;
+        var (min, max) = source.IndexRange;
         return new(replicas, _findings, _tableCount, _rowCount, min, max);
     }
 
     private async Task CompareDatabaseAsync(string database, Action<TableComparison> report, CancellationToken cancellation)
     {
-        var reading = await ReadAsync(replicas, NodeRequest.Query(SchemaSql) with { Database = database }, cancellation);
+        var reading = await source.ReadAsync(replicas, database, _ => new(SchemaSql, []), cancellation);
         foreach (var (replica, problem) in reading.Refusals)
         {
             _findings.Add(
@@ -138,19 +138,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
             try
             {
                 // Read at the index at which the schema was read, so that the table has these columns.
-                var paging = await TablePaging.CreateAsync(
-                    request =>
-                        client.QueryAsync(
-                            replica.Address,
-                            request with
-                            {
-                                Database = database,
-                                MinIndex = _reader.HighestIndex,
-                            },
-                            cancellation
-                        ),
-                    table
-                );
+                var paging = await TablePaging.CreateAsync(query => source.QueryAsync(replica, database, query, cancellation), table);
                 if (paging is null)
                 {
                     return Unread(
@@ -161,11 +149,11 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
 
                 readers.Add(new(replica, paging));
             }
-            catch (NodeUnreachableException e)
+            catch (DistDbException e) when (e.HttpStatus == 0)
             {
-                replica.Failure = $"cannot be reached: {e.Reason}";
+                replica.Failure = $"cannot be read: {e.Message.TrimEnd('.')}";
             }
-            catch (NodeProblemException e)
+            catch (DistDbException e)
             {
                 return Unread($"table {table}: {replica.Name} did not return its columns: {e.Message}");
             }
@@ -198,9 +186,10 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
         long same = 0;
         while (true)
         {
-            var reading = await _reader.ReadAsync(
+            var reading = await source.ReadAsync(
                 [.. readers.Select(reader => reader.Replica)],
-                replica => readers.First(reader => reader.Replica == replica).NextPage(pageRows) with { Database = database },
+                database,
+                replica => readers.First(reader => reader.Replica == replica).NextPage(pageRows),
                 cancellation
             );
             if (reading.Refusals.Count > 0)
@@ -259,14 +248,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
             {
                 // At least one row, to get the column names.
                 var rows = Math.Clamp(shownRowsMax - reader.Shown.Count, 1, PageRows);
-                var answer = await client.QueryAsync(
-                    reader.Replica.Address,
-                    reader.NextPage(rows) with
-                    {
-                        Database = database,
-                    },
-                    cancellation
-                );
+                var answer = await source.QueryAsync(reader.Replica, database, reader.NextPage(rows), cancellation);
                 reader.Take(answer, shownRowsMax);
                 if (answer.Rows.Count < rows)
                 {
@@ -274,10 +256,10 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
                 }
             }
 
-            var count = await client.QueryAsync(reader.Replica.Address, reader.Paging.Count() with { Database = database }, cancellation);
+            var count = await source.QueryAsync(reader.Replica, database, reader.Paging.Count(), cancellation);
             return new(reader.Replica, reader.Columns, reader.Shown, count.Rows[0][0].Integer);
         }
-        catch (NodeException)
+        catch (DistDbException)
         {
             // The difference has already been found; show the rows read so far.
             return new(reader.Replica, reader.Columns, reader.Shown, null);
@@ -286,7 +268,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
 
     private async Task CompareSequencesAsync(string database, IReadOnlyList<Replica> holders, CancellationToken cancellation)
     {
-        var reading = await ReadAsync(holders, NodeRequest.Query(SequencesSql) with { Database = database }, cancellation);
+        var reading = await source.ReadAsync(holders, database, _ => new(SequencesSql, []), cancellation);
         foreach (var (replica, problem) in reading.Refusals)
         {
             Note(
@@ -313,9 +295,6 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
             );
         }
     }
-
-    private Task<Reading> ReadAsync(IReadOnlyList<Replica> from, NodeRequest request, CancellationToken cancellation) =>
-        _reader.ReadAsync(from, _ => request, cancellation);
 
     private static Finding Moving(string database, string name, string what) =>
         new(FindingKind.Undecided, database, name, $"{what}: continuous writes, so the replicas could not be read at the same log index");
@@ -354,7 +333,7 @@ internal sealed class ReplicaComparison(ClusterClient client, IReadOnlyList<Repl
         /// <summary>The first rows, without the leading key columns.</summary>
         public List<SqlValue[]> Shown { get; } = [];
 
-        public NodeRequest NextPage(int rowsMax) => Paging.Page(_after, rowsMax);
+        public CallStatement NextPage(int rowsMax) => Paging.Page(_after, rowsMax);
 
         public void Take(RowsAnswer page, int shownMax)
         {

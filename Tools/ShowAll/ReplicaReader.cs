@@ -1,3 +1,5 @@
+using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.ShowAll;
@@ -9,7 +11,7 @@ namespace DistDb.Tools.ShowAll;
 /// <param name="AtOnePoint">Whether different responses are known to reflect the same log index, so that the difference is real.</param>
 internal sealed record Reading(
     IReadOnlyList<(Replica Replica, RowsAnswer Answer)> Answers,
-    IReadOnlyList<(Replica Replica, NodeProblemException Problem)> Refusals,
+    IReadOnlyList<(Replica Replica, DistDbException Problem)> Refusals,
     bool Agree,
     bool AtOnePoint
 );
@@ -20,12 +22,19 @@ internal sealed record Reading(
 /// if the next read finds every replica still at that index: a response may include later entries than its index says, but none after the
 /// index of a later response.
 /// </summary>
-internal sealed class ReplicaReader(ClusterClient client)
+/// <param name="timeout">The time limit of each query.</param>
+internal sealed class ReplicaReader(ClusterClient client, IEnumerable<Replica> all, TimeSpan timeout) : IDisposable
 {
     /// <summary>Maximum number of attempts during continuous writes; with the pauses, about two seconds.</summary>
     private const int AttemptsMax = 12;
 
     private static readonly TimeSpan _pauseMax = TimeSpan.FromMilliseconds(250);
+
+    // Each replica is a cluster of its own for the provider, so that no other node answers in its place.
+    private readonly Dictionary<Replica, Data.Cluster> _providers = all.ToDictionary(
+        replica => replica,
+        replica => client.CreateProviderCluster([replica.Address], retryTime: TimeSpan.Zero)
+    );
 
     /// <summary>The lowest and highest log index of the responses used; (0, 0) before the first read.</summary>
     public (long Min, long Max) IndexRange { get; private set; }
@@ -39,14 +48,15 @@ internal sealed class ReplicaReader(ClusterClient client)
     /// <summary>Reads from all replicas. Sets <see cref="Replica.Failure"/> for a replica that cannot be read at all.</summary>
     public async Task<Reading> ReadAsync(
         IReadOnlyList<Replica> replicas,
-        Func<Replica, NodeRequest> request,
+        string database,
+        Func<Replica, CallStatement> query,
         CancellationToken cancellation
     )
     {
         Reading? previous = null;
         for (var attempt = 0; ; attempt++)
         {
-            var reading = await ReadOnceAsync(replicas, request, cancellation);
+            var reading = await ReadOnceAsync(replicas, database, query, cancellation);
             if (reading.Agree || reading.Refusals.Count > 0)
             {
                 return Use(reading);
@@ -67,16 +77,32 @@ internal sealed class ReplicaReader(ClusterClient client)
         }
     }
 
+    /// <summary>Reads from one replica, at <see cref="HighestIndex"/> or later.</summary>
+    /// <exception cref="DistDbException">The query failed, or the node did not respond.</exception>
+    public async Task<RowsAnswer> QueryAsync(Replica replica, string database, CallStatement query, CancellationToken cancellation)
+    {
+        var call = new Call(CallKind.Query, [query]) { Database = database, MinIndex = HighestIndex };
+        var answer = await _providers[replica].SendAsync(call, timeout, cancellation);
+        return new(answer.Results[0].Columns!, answer.Results[0].Rows, answer.Index);
+    }
+
+    public void Dispose()
+    {
+        foreach (var provider in _providers.Values)
+        {
+            provider.Close();
+        }
+    }
+
     private async Task<Reading> ReadOnceAsync(
         IReadOnlyList<Replica> replicas,
-        Func<Replica, NodeRequest> request,
+        string database,
+        Func<Replica, CallStatement> query,
         CancellationToken cancellation
     )
     {
         var outcomes = await Task.WhenAll(
-            replicas
-                .Where(replica => replica.Failure is null)
-                .Select(replica => SendAsync(replica, request(replica) with { MinIndex = HighestIndex }, cancellation))
+            replicas.Where(replica => replica.Failure is null).Select(replica => SendAsync(replica, database, query(replica), cancellation))
         );
         var answers = outcomes.Where(outcome => outcome.Answer is not null).Select(outcome => (outcome.Replica, outcome.Answer!)).ToArray();
         var refusals = outcomes
@@ -91,29 +117,25 @@ internal sealed class ReplicaReader(ClusterClient client)
         return new(answers, refusals, refusals.Length == 0 && answers.All(other => other.Item2.HasSameContent(answers[0].Item2)), false);
     }
 
-    private async Task<(Replica Replica, RowsAnswer? Answer, NodeProblemException? Problem)> SendAsync(
+    private async Task<(Replica Replica, RowsAnswer? Answer, DistDbException? Problem)> SendAsync(
         Replica replica,
-        NodeRequest request,
+        string database,
+        CallStatement query,
         CancellationToken cancellation
     )
     {
         try
         {
-            return (replica, await client.QueryAsync(replica.Address, request, cancellation), null);
+            return (replica, await QueryAsync(replica, database, query, cancellation), null);
         }
-        catch (NodeProblemException e) when (e.Code is "sql_error" or "too_large" or "no_such_database")
+        catch (DistDbException e) when (e.Code is "sql_error" or "too_large" or "no_such_database")
         {
             // These errors are caused by the query; all others mean that the node failed.
             return (replica, null, e);
         }
-        catch (NodeProblemException e)
+        catch (DistDbException e)
         {
             replica.Failure = $"cannot be read: {e.Message.TrimEnd('.')}";
-            return (replica, null, null);
-        }
-        catch (NodeUnreachableException e)
-        {
-            replica.Failure = $"cannot be reached: {e.Reason}";
             return (replica, null, null);
         }
     }

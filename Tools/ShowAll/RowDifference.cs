@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.ShowAll;
 

@@ -67,7 +67,8 @@ internal static class ShowAllTool
                 using var client = settings.Connect();
                 var replicas = await FindReplicasAsync(settings, parsed.GetValue(count), cancellation);
                 var part = (parsed.GetValue(database)?.ToLowerInvariant(), parsed.GetValue(table));
-                return await RunAsync(client, replicas, part, parsed.GetValue(rows), report, cancellation);
+                using var reader = new ReplicaReader(client, replicas, settings.Timeout);
+                return await RunAsync(client, reader, replicas, part, parsed.GetValue(rows), report, cancellation);
             }
         );
         return command;
@@ -75,6 +76,7 @@ internal static class ShowAllTool
 
     private static async Task<int> RunAsync(
         ClusterClient client,
+        ReplicaReader reader,
         IReadOnlyList<Replica> replicas,
         (string? Database, string? Table) part,
         int rowsMax,
@@ -102,7 +104,7 @@ internal static class ShowAllTool
             throw new ToolException($"There is no database {part.Database}; 'distdb shell -c .databases' lists them.", ExitCode.WrongUsage);
         }
 
-        var result = await new ReplicaComparison(client, replicas, rowsMax, part.Table).RunAsync(
+        var result = await new ReplicaComparison(reader, replicas, rowsMax, part.Table).RunAsync(
             databases,
             statuses.Max(status => status.AppliedIndex),
             report.Add,

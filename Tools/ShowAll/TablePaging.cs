@@ -1,5 +1,6 @@
+using DistDb.Data;
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.ShowAll;
 
@@ -30,12 +31,12 @@ internal sealed class TablePaging
     /// <summary>Finds the key of a table.</summary>
     /// <returns>Null if the key cannot be selected together with the row: columns hide all names of the rowid, or the SELECT would have too
     /// many columns.</returns>
-    /// <exception cref="NodeException">The query failed.</exception>
-    public static async Task<TablePaging?> CreateAsync(Func<NodeRequest, Task<RowsAnswer>> query, string table)
+    /// <exception cref="DistDbException">The query failed.</exception>
+    public static async Task<TablePaging?> CreateAsync(Func<CallStatement, Task<RowsAnswer>> query, string table)
     {
         // The primary key of a WITHOUT ROWID table is the table itself, so its index is not listed in sqlite_master.
         var keys = await query(
-            NodeRequest.Query(
+            new(
                 """
                 SELECT name,
                     EXISTS (SELECT 1 FROM pragma_index_list(?1) AS list WHERE list.origin = 'pk' AND NOT EXISTS (
@@ -43,10 +44,10 @@ internal sealed class TablePaging
                     EXISTS (SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = ?1 AND sql LIKE '%COLLATE%')
                 FROM pragma_table_xinfo(?1) WHERE pk > 0 ORDER BY pk
                 """,
-                SqlValue.From(table)
+                [SqlValue.From(table)]
             )
         );
-        var columns = await query(NodeRequest.Query($"SELECT * FROM {SqlName.Quote(table)} LIMIT 0"));
+        var columns = await query(new($"SELECT * FROM {SqlName.Quote(table)} LIMIT 0", []));
         if (keys.Rows.Count > 0 && keys.Rows[0][1].Integer == 1)
         {
             // A column's own collation may treat different keys as equal, and a page could then skip rows. BINARY does not. Add it only if
@@ -62,19 +63,19 @@ internal sealed class TablePaging
         return rowId is null || columns.Columns.Count == ColumnsMax ? null : new(table, [rowId], [rowId]);
     }
 
-    /// <summary>Creates a request for the next rows in key order.</summary>
+    /// <summary>Creates a query for the next rows in key order.</summary>
     /// <param name="after">Key of the last row; null for the first page.</param>
     /// <param name="rowsMax">Maximum number of rows.</param>
-    public NodeRequest Page(IReadOnlyList<SqlValue>? after, int rowsMax)
+    public CallStatement Page(IReadOnlyList<SqlValue>? after, int rowsMax)
     {
         var condition = after is null ? "" : $"WHERE ({_keys}) > ({_parameters})";
-        return NodeRequest.Query(
+        return new(
             $"SELECT {_keys}, * FROM {SqlName.Quote(_table)} {condition} ORDER BY {_keys} LIMIT ?",
             [.. after ?? [], SqlValue.From(rowsMax)]
         );
     }
 
-    public NodeRequest Count() => NodeRequest.Query($"SELECT count(*) FROM {SqlName.Quote(_table)}");
+    public CallStatement Count() => new($"SELECT count(*) FROM {SqlName.Quote(_table)}", []);
 
     public SqlValue[] KeyOf(SqlValue[] row) => row[..KeyNames.Count];
 

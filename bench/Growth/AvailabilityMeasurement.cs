@@ -129,7 +129,7 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
             var read = NodeRequest.Query("SELECT 1") with { Consistency = "strong" };
             foreach (var id in Ids)
             {
-                await RetryAsync(() => _client.QueryAsync(_peer.AddressOf(id), read, limit.Token), limit.Token).ConfigureAwait(false);
+                await RetryAsync(() => _client.RunAsync(_peer.AddressOf(id), read, limit.Token), limit.Token).ConfigureAwait(false);
             }
 
             result = await run(limit.Token).ConfigureAwait(false);
@@ -174,7 +174,7 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
             var name = string.Create(CultureInfo.InvariantCulture, $"tenant{i}");
             foreach (var request in new[] { NodeRequest.Exec($"CREATE DATABASE IF NOT EXISTS {name}"), fill with { Database = name } })
             {
-                await RetryAsync(() => _client.ExecAsync(Master, request, token), token).ConfigureAwait(false);
+                await RetryAsync(() => _client.RunAsync(Master, request, token), token).ConfigureAwait(false);
             }
         });
 

@@ -67,8 +67,8 @@ internal static class CatchUpCommand
         );
         foreach (var name in Enumerable.Range(0, count).Select(NameOf))
         {
-            await client.ExecAsync(peer.AddressOf(0), NodeRequest.Exec($"CREATE DATABASE {name}"), cancellation).ConfigureAwait(false);
-            await client.ExecAsync(peer.AddressOf(0), NodeRequest.Exec(fill) with { Database = name }, cancellation).ConfigureAwait(false);
+            await client.RunAsync(peer.AddressOf(0), NodeRequest.Exec($"CREATE DATABASE {name}"), cancellation).ConfigureAwait(false);
+            await client.RunAsync(peer.AddressOf(0), NodeRequest.Exec(fill) with { Database = name }, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -132,7 +132,7 @@ internal static class CatchUpCommand
             {
                 for (var count = 0; untilTruncated ? await IsKeptAsync().ConfigureAwait(false) : count < entries / _written.Length; count++)
                 {
-                    await client.ExecAsync(address, update with { Database = database }, cancellation).ConfigureAwait(false);
+                    await client.RunAsync(address, update with { Database = database }, cancellation).ConfigureAwait(false);
                 }
             }
 
@@ -174,7 +174,7 @@ internal static class CatchUpCommand
             foreach (var database in _written)
             {
                 var read = NodeRequest.Query("SELECT 1") with { Database = database, Consistency = "strong" };
-                await client.QueryAsync(node, read, cancellation).ConfigureAwait(false);
+                await client.RunAsync(node, read, cancellation).ConfigureAwait(false);
             }
 
             using var http = new HttpClient();

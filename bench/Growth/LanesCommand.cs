@@ -87,9 +87,9 @@ internal static class LanesCommand
             var migration = RunOnAllNodesAsync(peer, statements, cancellation);
             var peak = 0L;
             var longest = await Task.WhenAll(
-                    LongestAsync(() => client.ExecAsync(leader, WriteTo(Tenant), cancellation)),
-                    LongestAsync(() => client.ExecAsync(follower, WriteTo(Tenant), cancellation)),
-                    LongestAsync(() => client.QueryAsync(follower, read, cancellation))
+                    LongestAsync(() => client.RunAsync(leader, WriteTo(Tenant), cancellation)),
+                    LongestAsync(() => client.RunAsync(follower, WriteTo(Tenant), cancellation)),
+                    LongestAsync(() => client.RunAsync(follower, read, cancellation))
                 )
                 .ConfigureAwait(false);
             await migration.ConfigureAwait(false);
@@ -149,7 +149,7 @@ internal static class LanesCommand
         {
             try
             {
-                await client.QueryAsync(peer.AddressOf(id), read, cancellation).ConfigureAwait(false);
+                await client.RunAsync(peer.AddressOf(id), read, cancellation).ConfigureAwait(false);
                 id++;
             }
             catch (NodeProblemException e) when (e.Code == "timeout" && Stopwatch.GetElapsedTime(started) < _limit)
@@ -187,8 +187,8 @@ internal static class LanesCommand
     private static async Task CreateTenantAsync(ClusterClient client, DistDbPeer peer, string name, CancellationToken cancellation)
     {
         var create = NodeRequest.Exec(GrowthTable.Create) with { Database = name };
-        await client.ExecAsync(peer.AddressOf(0), NodeRequest.Exec($"CREATE DATABASE {name}"), cancellation).ConfigureAwait(false);
-        await client.ExecAsync(peer.AddressOf(0), create, cancellation).ConfigureAwait(false);
+        await client.RunAsync(peer.AddressOf(0), NodeRequest.Exec($"CREATE DATABASE {name}"), cancellation).ConfigureAwait(false);
+        await client.RunAsync(peer.AddressOf(0), create, cancellation).ConfigureAwait(false);
     }
 
     private static NodeRequest WriteTo(string database) =>

@@ -45,7 +45,7 @@ internal sealed class WriteProbe : IAsyncDisposable
         {
             try
             {
-                await _client.ExecAsync(node, insert, _stop.Token).ConfigureAwait(false);
+                await _client.RunAsync(node, insert, _stop.Token).ConfigureAwait(false);
                 NoteWrite();
             }
             catch (Exception e) when (e is NodeException or OperationCanceledException)

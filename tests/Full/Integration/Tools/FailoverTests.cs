@@ -46,12 +46,9 @@ public sealed class FailoverTests
         connection.Nodes.Should().HaveCount(3);
         await cluster.Nodes[1].DisposeAsync();
 
-        var answer = await connection.SendAsync(
-            node => connection.Client.QueryAsync(node, NodeRequest.Query("SELECT 7"), default),
-            default
-        );
+        var status = await connection.SendAsync(node => connection.Client.GetStatusAsync(node, default), default);
 
-        answer.Rows[0][0].Integer.Should().Be(7);
+        status.Id.Should().NotBe(1);
         connection.Current.Should().Be(movedTo).And.NotBe(new Uri(cluster.Nodes[1].Address));
     }
 
@@ -62,15 +59,15 @@ public sealed class FailoverTests
         using var connection = await OpenAsync(cluster.Nodes[0]);
         cluster.Nodes[0].Intercept = _ => new(503, "repairing");
 
-        (await SendAsync()).Rows[0][0].Integer.Should().Be(1);
+        (await SendAsync()).Should().Be(cluster.Nodes[1].Index);
         cluster.Nodes[1].Intercept = _ => new(400, "sql_error");
         var refused = async () => await SendAsync();
 
         (await refused.Should().ThrowAsync<NodeProblemException>()).Which.Code.Should().Be("sql_error");
         cluster.Nodes.Select(node => node.Requests.Count).Should().Equal(1, 2);
 
-        Task<RowsAnswer> SendAsync() =>
-            connection.SendAsync(node => connection.Client.QueryAsync(node, NodeRequest.Query("SELECT 1"), default), default);
+        Task<long> SendAsync() =>
+            connection.SendAsync(node => connection.Client.RunAsync(node, NodeRequest.Query("SELECT 1"), default), default);
     }
 
     [Fact]
