@@ -1,4 +1,4 @@
-import { execFile, execFileSync, spawn, type ChildProcess } from 'node:child_process'
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { request as httpRequest } from 'node:http'
@@ -117,15 +117,6 @@ export class Cluster {
 
   exec(query: string, params: unknown[] = []): Promise<{ rows?: unknown[][] }> {
     return this.send({ command: 'exec', query, params })
-  }
-
-  /** Imports a file with `distdb import`. */
-  importWithTool(database: string, name: string, content: string | Buffer, ...options: string[]): Promise<Answer> {
-    const path = join(this.folder, name)
-    writeFileSync(path, content)
-    const [file = '', ...first] = program
-    const args = [...first, 'import', database, path, '--url', this.url(0), ...options]
-    return new Promise(done => execFile(file, args, (error, _, text) => done({ isOk: !error, text })))
   }
 
   /** Sends a GET request to a node. */

@@ -4,7 +4,7 @@ import type { Column, SqlValue } from '../api/types'
 import { affinityOf } from '../components/sqlValues'
 import { readCsv } from './csv'
 
-// Types and values follow the same rules as `distdb import` (Tools/Backup/CsvColumn.cs). A browser test compares the two.
+// Types and values follow the same rules as `distdb import` (Tools/Backup/CsvColumn.cs). tests/Fixtures/imports tests both.
 
 /** A column of a CSV file, and the types of its values. */
 export interface CsvColumn {

@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs'
+import { extname } from 'node:path'
 import { expect, expectAccessible, open, test, type Page } from '../fixtures.ts'
 
 /** Drops a file on the page. */
@@ -111,72 +113,35 @@ test('runs an SQL file in an existing database in one transaction', async ({ pag
   await cluster.send({ command: 'drop_db', database: 'filled' })
 })
 
-test('gives a CSV file the same types and values as distdb import', async ({ page, cluster }) => {
-  const columns = {
-    integers: ['1', '-9223372036854775808', ''],
-    huge: ['1', '9223372036854775808', '2'],
-    zeros: ['007', '-0', '1'],
-    prices: ['1.10', '2.00', '0.5'],
-    reals: ['2.0', '47.779833', '9e999'],
-    large: ['1E+20', '1.5E-07', '0.0001'],
-    edges: ['100000000000000.0', '1234567890123456.5', '1E-05'],
-    fifteen: ['1E+15', '1E+16', '1.5'],
-    sixteen: ['1000000000000000.0', '1.5', '1.5'],
-    seventeen: ['1.2345678901234568E+17', '1E+17', '1.5'],
-    powers: ['1e3', '1.5e-7', '.5'],
-    mixed: ['1', '2.5', '3'],
-    whole: ['1', '2.0', '3'],
-    words: ['1', 'a', '""'],
-  }
-  const names = Object.keys(columns)
-  const csv = [names, ...[0, 1, 2].map(row => Object.values(columns).map(values => values[row]))].map(row => row.join()).join('\n')
-  // UTF-16, as some spreadsheets write it.
-  const file = Buffer.from(`\ufeff${csv}`, 'utf16le')
-  const contentOf = async (table: string) => {
-    const query = `SELECT ${names.map(name => `'${name} ' || quote(${name})`).join()} FROM ${table} ORDER BY rowid`
-    return (await cluster.send({ command: 'query', query })).rows
-  }
-  await open(page, cluster.url(0), 'data')
-  for (const [i, type] of [null, '', 'DECIMAL(9,2)'].entries()) {
-    for (const table of type === null ? [] : [`by_tool_${i}`, `by_console_${i}`]) {
-      await cluster.exec(`CREATE TABLE ${table} (${names.map(name => `${name} ${type}`).join()})`)
+// ImportFixtureTests gives the same files to distdb import; their README describes the cases.
+const readFixture = (name: string) => readFileSync(new URL(`../../../Fixtures/imports/${name}`, import.meta.url))
+const cases = JSON.parse(readFixture('cases.json').toString()) as { file: string; type?: string; values?: object; error?: string }[]
+for (const [number, { file, type, values = {}, error }] of cases.entries()) {
+  test(`imports fixture ${number}, ${file}, like distdb import`, async ({ page, cluster }) => {
+    const [isCsv, columns] = [file.endsWith('.csv'), Object.keys(values)]
+    const read = (query: string) => cluster.send({ command: 'query', database: isCsv ? 'main' : 'imported', query, consistency: 'strong' })
+    await cluster.send({ command: 'drop_db', database: 'imported', if_exists: true })
+    await cluster.exec('DROP TABLE IF EXISTS imported')
+    if (type !== undefined) {
+      await cluster.exec(`CREATE TABLE imported (${columns.map(column => `${column} ${type}`).join()})`)
     }
 
-    expect(await cluster.importWithTool('main', 'same.csv', file, '--table', `by_tool_${i}`)).toMatchObject({ isOk: true })
-    await drop(page, `by_console_${i}.csv`, file)
-    await page.getByRole('button', { name: 'Import 3 rows' }).click()
-    await expect(page.getByText(`3 rows imported into by_console_${i}`)).toBeVisible()
-    expect(await contentOf(`by_console_${i}`)).toEqual(await contentOf(`by_tool_${i}`))
-  }
-
-  await drop(page, 'unnamed.csv', 'a,,b\n1,2,3')
-  await expect(page.getByText('The first line contains a column without a name.')).toBeVisible()
-})
-
-const family = 'CREATE TABLE child (id REFERENCES parent ON DELETE CASCADE);\nCREATE TABLE parent (id INTEGER PRIMARY KEY);\n'
-const members = 'INSERT INTO parent VALUES (1), (2);\nINSERT INTO child VALUES (1), (2);\nDELETE FROM parent WHERE id = 1;\n'
-for (const { what, script, error, rows } of [
-  { what: 'a broken foreign key', script: family + members, error: 'The table child (to parent) violates a foreign key.' },
-  { what: 'no COMMIT', script: `BEGIN;\n${family}`, error: 'The file ends within a transaction and may be incomplete.' },
-  { what: 'foreign keys turned on', script: `${family}PRAGMA foreign_keys = ON;\n${members}`, rows: [[2]] },
-  {
-    what: 'a foreign key that cannot be checked',
-    script: 'CREATE TABLE parent (id);\nCREATE TABLE child (id REFERENCES parent (id));\nINSERT INTO child VALUES (1);',
-    rows: [[1]],
-  },
-]) {
-  test(`treats an SQL file with ${what} like distdb import`, async ({ page, cluster }) => {
-    const byTool = await cluster.importWithTool('by_tool', 'same.sql', script)
-    await open(page, cluster.url(1), 'data')
-    await drop(page, 'by_console.sql', script)
-    await page.getByRole('button', { name: 'Create database' }).click()
-    await expect(page.getByText(error ?? 'Database "by_console" imported')).toBeVisible()
-    expect(byTool).toMatchObject({ isOk: !error, text: expect.stringContaining(error ?? '') })
-    for (const database of ['by_tool', 'by_console']) {
-      const found = cluster.send({ command: 'query', database, query: 'SELECT * FROM child', consistency: 'strong' })
-      await (error ? expect(found).rejects.toThrow('no_such_database') : expect(found).resolves.toMatchObject({ rows }))
-      await cluster.send({ command: 'drop_db', database, if_exists: true })
+    await open(page, cluster.url(0), 'data')
+    await drop(page, `imported${extname(file)}`, readFixture(file))
+    // The dialog reports an invalid CSV file before it offers to import it.
+    if (!(isCsv && error)) {
+      await page.getByRole('button', { name: isCsv ? /^Import \d+ rows?$/ : 'Create database' }).click()
     }
+
+    await expect(page.getByText(error ?? /rows? imported into imported|Database "imported" imported/)).toBeVisible()
+    if (error) {
+      await expect(read('SELECT 1 FROM imported')).rejects.toThrow(/no such table|no_such_database/)
+    } else {
+      const { rows } = await read(`SELECT ${columns.map(column => `group_concat(quote(${column}), ' ')`).join()} FROM imported`)
+      expect(rows).toEqual([Object.values(values)])
+    }
+
+    await cluster.send({ command: 'drop_db', database: 'imported', if_exists: true })
   })
 }
 

@@ -1,0 +1,6 @@
+CREATE TABLE imported (id REFERENCES parent ON DELETE CASCADE);
+CREATE TABLE parent (id INTEGER PRIMARY KEY);
+PRAGMA foreign_keys = ON;
+INSERT INTO parent VALUES (1), (2);
+INSERT INTO imported VALUES (1), (2);
+DELETE FROM parent WHERE id = 1;

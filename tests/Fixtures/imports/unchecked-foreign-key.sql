@@ -1,0 +1,3 @@
+CREATE TABLE parent (id);
+CREATE TABLE imported (id REFERENCES parent (id));
+INSERT INTO imported VALUES (1);

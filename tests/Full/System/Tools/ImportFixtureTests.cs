@@ -1,0 +1,58 @@
+using System.Text.Json;
+using DistDb.Tests.Support;
+using DistDb.Tools;
+
+namespace DistDb.Tests.System.Tools;
+
+/// <summary>The tool's side of <c>tests/Fixtures/imports</c>, whose README describes the cases.</summary>
+public sealed class ImportFixtureTests(SharedNode shared) : IClassFixture<SharedNode>
+{
+    private static readonly Case[] _cases = JsonSerializer.Deserialize<Case[]>(
+        File.ReadAllText(PathOf("cases.json")),
+        JsonSerializerOptions.Web
+    )!;
+
+    public static TheoryData<int, string> Cases => [.. _cases.Select((one, number) => (number, one.File))];
+
+    private ProcessNode Node => shared.Cluster.Master;
+
+    [Theory]
+    [MemberData(nameof(Cases))]
+    public async Task File_is_imported_like_in_the_console(int number, string file)
+    {
+        var (_, type, values, error) = _cases[number];
+        var (database, isCsv) = ($"fixture_{number}", file.EndsWith(".csv", StringComparison.Ordinal));
+        if (isCsv)
+        {
+            (await Node.ExecAsync($"CREATE DATABASE {database}")).IsOk.Should().BeTrue();
+        }
+
+        if (type is not null)
+        {
+            var columns = string.Join(", ", values!.Keys.Select(column => $"{column} {type}"));
+            (await SendAsync("exec", $"CREATE TABLE imported ({columns})")).IsOk.Should().BeTrue();
+        }
+
+        string[] options = isCsv ? ["--table", "imported"] : [];
+        var result = await FakeCluster.RunToolAsync(["import", database, PathOf(file), "--url", $"{Node.Address}", .. options]);
+
+        result.ExitCode.Should().Be(error is null ? ExitCode.Success : ExitCode.Failure, result.Error);
+        if (error is not null)
+        {
+            result.Error.Should().ContainEquivalentOf(error);
+            (await SendAsync("query", "SELECT 1 FROM imported")).Code.Should().Be(isCsv ? "sql_error" : "no_such_database");
+            return;
+        }
+
+        var lists = string.Join(", ", values!.Keys.Select(column => $"group_concat(quote({column}), ' ')"));
+        var row = (await SendAsync("query", $"SELECT {lists} FROM imported")).Json.GetProperty("rows")[0];
+        row.EnumerateArray().Select(list => list.GetString()).Should().Equal(values.Values);
+
+        Task<Answer> SendAsync(string command, string query) =>
+            Node.PostAsync($$"""{"command":"{{command}}","database":"{{database}}","query":"{{query}}"}""");
+    }
+
+    private static string PathOf(string name) => Repository.PathOf($"tests/Fixtures/imports/{name}");
+
+    private sealed record Case(string File, string? Type, OrderedDictionary<string, string>? Values, string? Error);
+}
