@@ -48,9 +48,18 @@ internal static class ToolSql
         await command.ExecuteNonQueryAsync(cancellation);
     }
 
-    /// <summary>Runs one query.</summary>
+    /// <summary>Runs one query for the tool's own purposes, which the statistics of statements do not count.</summary>
     /// <param name="parameters">The values of its <c>?</c> parameters.</param>
-    public static async Task<QueryRows> QueryAsync(
+    public static Task<QueryRows> QueryAsync(
+        this DistDbConnection connection,
+        string sql,
+        CancellationToken cancellation,
+        params string[] parameters
+    ) => connection.QueryForUserAsync(OwnQuery.Prefix + sql, cancellation, parameters);
+
+    /// <summary>Runs one query as it is.</summary>
+    /// <param name="parameters">The values of its <c>?</c> parameters.</param>
+    public static async Task<QueryRows> QueryForUserAsync(
         this DistDbConnection connection,
         string sql,
         CancellationToken cancellation,

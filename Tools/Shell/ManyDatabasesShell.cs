@@ -118,7 +118,7 @@ internal sealed class ManyDatabasesShell(
         try
         {
             await using var connection = databases.Open(database, consistency);
-            return (await connection.QueryAsync(sql, cancellation), null);
+            return (await connection.QueryForUserAsync(sql, cancellation), null);
         }
         catch (DistDbException e)
         {

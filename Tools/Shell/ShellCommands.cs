@@ -134,7 +134,8 @@ internal sealed class ShellCommands
     private Task ShowTablesAsync(string[] arguments, CancellationToken cancellation) =>
         _session.ShowAsync(
             $"""
-            SELECT name, type AS kind, (SELECT group_concat(name, ', ') FROM pragma_table_xinfo(list.name) WHERE hidden <> 1) AS columns
+            {OwnQuery.Prefix}SELECT name, type AS kind,
+                (SELECT group_concat(name, ', ') FROM pragma_table_xinfo(list.name) WHERE hidden <> 1) AS columns
             FROM pragma_table_list AS list
             WHERE schema = 'main' AND name NOT IN ({StoredTables.Shadows}) AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
                 AND substr(name, 1, 8) <> '_distdb_' COLLATE NOCASE AND name LIKE ?

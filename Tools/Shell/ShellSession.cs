@@ -160,11 +160,11 @@ internal sealed class ShellSession : IAsyncDisposable
         }
     }
 
-    /// <summary>Runs a query, and hands its rows on as they arrive.</summary>
+    /// <summary>Runs a query of the shell itself, and hands its rows on as they arrive.</summary>
     /// <inheritdoc cref="ShowAsync" path="/*[not(self::summary)]"/>
     public Task StreamAsync(string sql, Action<SqlValue[]> add, CancellationToken cancellation, params string[] parameters) =>
         ReadAsync(
-            sql,
+            OwnQuery.Prefix + sql,
             parameters,
             async reader =>
             {
@@ -178,7 +178,7 @@ internal sealed class ShellSession : IAsyncDisposable
             cancellation
         );
 
-    /// <summary>Runs a query, and returns its rows.</summary>
+    /// <summary>Runs a query of the shell itself, and returns its rows.</summary>
     /// <inheritdoc cref="ShowAsync" path="/*[not(self::summary)]"/>
     public async Task<List<SqlValue[]>> QueryAsync(string sql, CancellationToken cancellation, params string[] parameters)
     {

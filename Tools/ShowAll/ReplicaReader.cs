@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Calls;
+using DistDb.Data.Core;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.ShowAll;
@@ -81,7 +82,11 @@ internal sealed class ReplicaReader(ClusterClient client, IEnumerable<Replica> a
     /// <exception cref="DistDbException">The query failed, or the node did not respond.</exception>
     public async Task<RowsAnswer> QueryAsync(Replica replica, string database, CallStatement query, CancellationToken cancellation)
     {
-        var call = new Call(CallKind.Query, [query]) { Database = database, MinIndex = HighestIndex };
+        var call = new Call(CallKind.Query, [query with { Sql = OwnQuery.Prefix + query.Sql }])
+        {
+            Database = database,
+            MinIndex = HighestIndex,
+        };
         var answer = await _providers[replica].SendAsync(call, timeout, cancellation);
         return new(answer.Results[0].Columns!, answer.Results[0].Rows, answer.Index);
     }

@@ -14,12 +14,16 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     /// </summary>
     private const int NamesMax = 1000;
 
-    /// <summary>The statements of each command text, without values, and the names of their parameters.</summary>
+    /// <summary>
+    /// The statements of each command text, without values, and the names of their parameters. Of the comments before a statement, only
+    /// <see cref="OwnQuery.Prefix"/> is sent.
+    /// </summary>
     private static readonly ParseCache<(BoundStatement Statement, IReadOnlyList<string?> Names)[]> _texts = new(text =>
         [
             .. from statement in StatementSplitter.Split(text)
             let names = ParameterNames.Find(statement.Text)
-            select (new BoundStatement(TextFor(statement.Text, names.Count), []), names),
+            let prefix = text.StartsWith(OwnQuery.Prefix, StringComparison.Ordinal) ? OwnQuery.Prefix : ""
+            select (new BoundStatement(prefix + TextFor(statement.Text, names.Count), []), names),
         ]
     );
 

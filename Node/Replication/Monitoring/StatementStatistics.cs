@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Replication.Monitoring;
@@ -32,12 +33,6 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
     /// <summary>An entry needs at most 9 KB. Above this number, the tenth with the least total time is removed.</summary>
     public const int CountMax = 1000;
 
-    /// <summary>
-    /// The comment at the start of the queries that the console and the tools send for themselves. They are not counted, because they would
-    /// bury the statements of the applications.
-    /// </summary>
-    public const string OwnPrefix = "/* distdb */ ";
-
     /// <summary>Different statements of a write beyond this number are not part of its text.</summary>
     private const int StatementsMax = 10;
 
@@ -51,10 +46,10 @@ internal sealed partial class StatementStatistics(TimeProvider time, ILogger log
     private readonly Lock _addLock = new();
     private long _loggedAt;
 
-    /// <summary>Counts a call, unless it begins with the <see cref="OwnPrefix"/>.</summary>
+    /// <summary>Counts a call, unless it begins with <see cref="OwnQuery.Prefix"/>.</summary>
     public void Add(DatabaseId database, string sql, StatementCall call)
     {
-        if (!sql.StartsWith(OwnPrefix, StringComparison.Ordinal))
+        if (!sql.StartsWith(OwnQuery.Prefix, StringComparison.Ordinal))
         {
             AddNormalized(database, Normalize(sql), call);
         }
