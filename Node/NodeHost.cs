@@ -517,7 +517,7 @@ internal static partial class NodeHost
         services.AddSingleton<SchemaGate>();
         services.AddSingleton(_ => new Gates(settings.Http.RequestsMax));
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes, MemoryBudget.NodeFreeBytes));
-        services.AddSingleton(new QueuedWrites(settings.Replication.Runtime.Time));
+        services.AddSingleton(new DetachedWrites(settings.Replication.Runtime.Time));
         services.AddSingleton<RowStreamWriter>();
         services.AddSingleton<QueryService>();
         services.AddSingleton<QueryEndpoint>();

@@ -22,7 +22,7 @@ internal sealed class DatabaseSet : IDisposable
 
     private readonly DatabaseList _list = new();
     private readonly DatabaseCache _databases;
-    private readonly OpenSnapshots _snapshots;
+    private readonly OpenPins _snapshots;
     private readonly StagedDrafts _drafts;
     private readonly StagedFileLoader _loader;
     private readonly SqliteSelector _sqlite;
@@ -298,14 +298,14 @@ internal sealed class DatabaseSet : IDisposable
         : null;
 
     /// <inheritdoc cref="DatabaseWriter.Step"/>
-    public StepOutcome Step(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit)
+    public StepOutcome Step(string name, TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit)
     {
         using var lease = _databases.LeaseForWriting(name);
         return lease.Writer.Step(transaction, statement, rights, limit);
     }
 
     /// <inheritdoc cref="DatabaseWriter.Describe"/>
-    public StepOutcome Describe(string name, InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit)
+    public StepOutcome Describe(string name, TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit)
     {
         using var lease = _databases.LeaseForWriting(name);
         return lease.Writer.Describe(transaction, statement, rights, limit);
@@ -484,13 +484,13 @@ internal sealed class DatabaseSet : IDisposable
         _databases.LeaseAsync(name, cancellationToken);
 
     /// <summary>
-    /// Begins a read snapshot at an entry, which the files need not have yet (<see cref="ContentSnapshot.Complete"/>). No lane may commit a
+    /// Begins a read snapshot at an entry, which the files need not have yet (<see cref="PinnedDatabases.Complete"/>). No lane may commit a
     /// later entry before this returns. Uses no disk.
     /// </summary>
     /// <param name="index">The entry.</param>
     /// <param name="includes">Selects among the <see cref="Files"/>.</param>
     /// <returns>Null if the list of databases is already past that entry, or the files are closed.</returns>
-    public ContentSnapshot? Pin(long index, Func<string, bool> includes) =>
+    public PinnedDatabases? Pin(long index, Func<string, bool> includes) =>
         IsOpen && PositionOf(DatabaseName.Cluster) <= index ? _snapshots.Open(index, () => LastTimeMs, includes) : null;
 
     /// <summary>

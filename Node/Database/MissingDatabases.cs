@@ -20,7 +20,7 @@ internal sealed record MissingFile(string Reason, string? QuarantineFolder)
 /// On disk, nothing marks them but the absence of the file. While the subfolder <c>outdated</c> exists, that is no sign of damage. A member
 /// that takes a database's name needs its lane, unless it only asks.
 /// </summary>
-internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList list, OpenSnapshots snapshots, StagedDrafts drafts)
+internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList list, OpenPins snapshots, StagedDrafts drafts)
 {
     private readonly Lock _deleting = new();
     private volatile string? _installing;

@@ -462,7 +462,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         }
     }
 
-    /// <summary>The time limit of a request. A wish above the client's maximum is reduced, because clients cannot know that.</summary>
+    /// <summary>The time limit of a request. A limit above the client's maximum is reduced, because clients cannot know that.</summary>
     /// <param name="wanted">The limit that the client asks for, or null.</param>
     /// <param name="token">The client's token; null if it needs none.</param>
     public TimeSpan TimeoutOf(TimeSpan? wanted, StoredToken? token)

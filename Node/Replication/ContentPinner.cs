@@ -21,15 +21,12 @@ internal sealed class ContentPinner(
 
     /// <summary>Takes a snapshot that has all committed entries which this node knows of.</summary>
     /// <param name="name">A database, which need not exist; null for all that clients write. With <see cref="DatabaseName.Cluster"/>, the
-    /// snapshot also has the <see cref="ContentSnapshot.Positions"/> of all other files, but does not wait for their lanes.</param>
+    /// snapshot also has the <see cref="PinnedDatabases.Positions"/> of all other files, but does not wait for their lanes.</param>
     /// <param name="minIndex">An entry that it must have, even if this node does not know it yet.</param>
     /// <param name="atEntry">Called while no lane can pass the snapshot's entry, perhaps repeatedly. It must be quick.</param>
     /// <returns>Null if this node is too far behind, or its files are being replaced.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async Task<ContentSnapshot?> PinAsync(
-        string? name,
-        LogIndex minIndex,
-        CancellationToken cancellationToken,
+    public async Task<PinnedDatabases?> PinAsync(string? name, LogIndex minIndex, CancellationToken cancellationToken,
         Action? atEntry = null
     )
     {
@@ -39,7 +36,7 @@ internal sealed class ContentPinner(
             name is null ? file != history && file != DatabaseName.Cluster && !DatabaseName.IsStaging(file) : isOfCluster || file == name;
 
         Dictionary<string, long> unapplied = [];
-        ContentSnapshot? Pin(LogIndex index)
+        PinnedDatabases? Pin(LogIndex index)
         {
             unapplied = isOfCluster ? scheduler.ListUnapplied() : unapplied;
             atEntry?.Invoke();

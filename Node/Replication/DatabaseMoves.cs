@@ -98,7 +98,7 @@ internal sealed class DatabaseMoves(
         var arrival = new Arrival(id, applied.ClusterId, [.. tokens], [.. applied.SavedQueries.Where(query => query.Database == name)]);
         return await ReadContentAsync(name, index, Write, cancellationToken);
 
-        Failure? Write(ContentSnapshot content, IReadOnlyList<string> digests)
+        Failure? Write(PinnedDatabases content, IReadOnlyList<string> digests)
         {
             content.CopyTo(_ => path + ".copy", cancellationToken);
             var foreignKeys = !content.WithoutForeignKeys.Contains(name);
@@ -144,7 +144,7 @@ internal sealed class DatabaseMoves(
             )
             : ([], ((WriteResult.NotDone)result).Failure);
 
-        Failure? Compare(ContentSnapshot _, IReadOnlyList<string> digests)
+        Failure? Compare(PinnedDatabases _, IReadOnlyList<string> digests)
         {
             var differing = digests.Except(file.Digests).Concat(file.Digests.Except(digests)).Select(digest => digest.Split(' ', 2)[^1]);
             return differing.Distinct().ToList() is [_, ..] tables
@@ -161,7 +161,7 @@ internal sealed class DatabaseMoves(
     private async Task<Failure?> ReadContentAsync(
         string name,
         LogIndex index,
-        Func<ContentSnapshot, IReadOnlyList<string>, Failure?> read,
+        Func<PinnedDatabases, IReadOnlyList<string>, Failure?> read,
         CancellationToken cancellationToken
     )
     {

@@ -23,7 +23,7 @@ internal sealed partial class DatabaseTransfers(
     DatabaseSet databases,
     ContentPinner pinner,
     PendingWrites pending,
-    WriteLoop writes,
+    WriteWorkers writes,
     ReadBarrier barrier,
     WriteService writer,
     SqliteUpgrade sqlite,

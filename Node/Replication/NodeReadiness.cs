@@ -14,7 +14,7 @@ namespace DistDb.Node.Replication;
 internal sealed partial class NodeReadiness(
     DatabaseSet databases,
     RaftLoop raft,
-    WriteLoop writes,
+    WriteWorkers writes,
     ReplicaPosition position,
     HealthMonitor health,
     RepairCoordinator repair,

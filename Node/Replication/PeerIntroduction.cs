@@ -16,7 +16,7 @@ internal sealed class PeerIntroduction(
     TimeProvider time,
     RaftStorage storage,
     DatabaseSet databases,
-    WriteLoop writes,
+    WriteWorkers writes,
     HealthMonitor health,
     NodeAvailability availability
 )

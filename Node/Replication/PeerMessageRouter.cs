@@ -15,7 +15,7 @@ namespace DistDb.Node.Replication;
 internal sealed partial class PeerMessageRouter(
     RaftStorage storage,
     RaftLoop raft,
-    WriteLoop writes,
+    WriteWorkers writes,
     PendingWrites pending,
     LeaderConnection leaderCalls,
     SnapshotReceiver receiver,
@@ -77,8 +77,8 @@ internal sealed partial class PeerMessageRouter(
             case VerificationMessage verification:
                 verifier.Receive(from, verification);
                 break;
-            case ReplayVote opinion:
-                resolver.Receive(from, opinion, time.GetTickMs());
+            case ReplayVote vote:
+                resolver.Receive(from, vote, time.GetTickMs());
                 break;
             case NodeReport report:
                 reports.Receive(from, report);

@@ -327,7 +327,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     /// <summary>The requests of this node's interactive transactions to the leader.</summary>
     public LeaderConnection LeaderCalls { get; }
 
-    public WriteLoop Writes { get; }
+    public WriteWorkers Writes { get; }
 
     public ReadBarrier Barrier { get; }
 

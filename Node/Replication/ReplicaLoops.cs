@@ -5,7 +5,7 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// Runs the Raft loop, the write loop, the archiver and the periodic work of a replica. If one of them fails, all end, and the process
+/// Runs the Raft loop, the write workers, the archiver and the periodic work of a replica. If one of them fails, all end, and the process
 /// stops with the exit code 1.
 /// </summary>
 internal sealed partial class ReplicaLoops(

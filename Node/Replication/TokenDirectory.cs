@@ -13,7 +13,7 @@ internal sealed partial class TokenDirectory(
     TimeSpan requestTimeout,
     TimeProvider time,
     ClusterSettings cluster,
-    WriteLoop writes,
+    WriteWorkers writes,
     WriteService writer,
     ReadBarrier barrier,
     RaftLoop raft,

@@ -24,7 +24,7 @@ namespace DistDb.Node.Transport;
 /// 13 Fetch                  term commit-index
 /// 14 FetchResponse          term prev-index prev-term count count x (term kind:byte data:bytes)
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command token-id:optional text as-of (-1 for none)
-///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-queued:bool predecessor
+///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-detached:bool predecessor
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
 /// 23 NodeReport             clock-ms trouble status:bytes free-bytes reserve-bytes is-stalled:bool applied-index
@@ -81,7 +81,7 @@ internal static class PeerMessageCodec
                 writer.WriteOptionalText(m.Command.TokenId);
                 writer.WriteSigned(m.Command.AsOf ?? -1);
                 WriteTrace(writer, m.Trace);
-                writer.WriteBool(m.IsQueued);
+                writer.WriteBool(m.IsDetached);
                 writer.WriteSigned(m.Predecessor);
                 break;
             case WriteRefused m:
@@ -542,7 +542,7 @@ internal static class PeerMessageCodec
                     ReadTrace(ref reader)
                 )
                 {
-                    IsQueued = reader.ReadBool(),
+                    IsDetached = reader.ReadBool(),
                     Predecessor = reader.ReadSigned(),
                 };
             case 21:

@@ -20,7 +20,7 @@ internal abstract record Input
 
     public sealed record Transfer(NodeId Target) : Input;
 
-    public sealed record Change(RequestedMembershipChange Wish) : Input;
+    public sealed record Change(RequestedMembershipChange Requested) : Input;
 
     /// <summary>A peer requests a snapshot with at least the given index.</summary>
     public sealed record SnapshotRequest(NodeId From, LogIndex MinIndex) : Input;

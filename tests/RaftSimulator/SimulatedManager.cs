@@ -25,11 +25,11 @@ internal sealed class SimulatedManager(
     private readonly Dictionary<NodeId, (ulong LogId, bool IsNewFounder)> _met = [];
     private readonly Queue<RequestedMembershipChange> _pendingChanges = new();
 
-    public void Wish(RequestedMembershipChange wish)
+    public void Request(RequestedMembershipChange requested)
     {
         if (_pendingChanges.Count < PendingChangesMax)
         {
-            _pendingChanges.Enqueue(wish);
+            _pendingChanges.Enqueue(requested);
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed class SimulatedManager(
             return step;
         }
 
-        MembershipChange? change = TakeWish() switch
+        MembershipChange? change = TakeRequest() switch
         {
             { What: RequestedMembershipChange.Kind.Add, Node: var id } when facts.Met.TryGetValue(id, out var met) => new JoinChange(
                 id,
@@ -194,30 +194,30 @@ internal sealed class SimulatedManager(
     /// <summary>Whether the information about a follower comes from the log with this identity.</summary>
     private bool IsSaidBy(ulong logId, FollowerState follower) => follower.LogId == logId || sabotage == Sabotage.LostLogsCounted;
 
-    private RequestedMembershipChange? TakeWish()
+    private RequestedMembershipChange? TakeRequest()
     {
         if (network.IsHealthy)
         {
             _pendingChanges.Clear();
         }
 
-        return _pendingChanges.TryDequeue(out var wish) && wish.Node != node.Id ? wish : null;
+        return _pendingChanges.TryDequeue(out var requested) && requested.Node != node.Id ? requested : null;
     }
 
     private Membership? Granted(Membership known)
     {
-        if (TakeWish() is not { } wish)
+        if (TakeRequest() is not { } requested)
         {
             return null;
         }
 
-        var member = known.Find(wish.Node);
-        return wish.What switch
+        var member = known.Find(requested.Node);
+        return requested.What switch
         {
-            RequestedMembershipChange.Kind.Add when member is null && _met.TryGetValue(wish.Node, out var met) => known.With(
-                new(wish.Node, IsVoter: false, met.LogId, "")
+            RequestedMembershipChange.Kind.Add when member is null && _met.TryGetValue(requested.Node, out var met) => known.With(
+                new(requested.Node, IsVoter: false, met.LogId, "")
             ),
-            RequestedMembershipChange.Kind.Remove when member is not null => known.Without(wish.Node),
+            RequestedMembershipChange.Kind.Remove when member is not null => known.Without(requested.Node),
             RequestedMembershipChange.Kind.Demote when member is { IsVoter: true } => known.With(member with { IsVoter = false }),
             _ => null,
         };

@@ -387,7 +387,7 @@ internal sealed class SimulatedNode(
                 Core!.TransferLeadership(m.Target);
                 break;
             case Input.Change m:
-                _manager!.Wish(m.Wish);
+                _manager!.Request(m.Requested);
                 break;
             case Input.SnapshotRequest m when _installing is null:
                 world.Network.Send(id, m.From, new Input.SnapshotOffer(SnapshotFor(m.MinIndex)));

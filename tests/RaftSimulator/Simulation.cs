@@ -124,7 +124,7 @@ internal sealed class Simulation
         PlanFault(end);
         if (_parameters.ChangesMembers)
         {
-            PlanWish(end);
+            PlanChange(end);
         }
 
         RunUntil(() => _clock.Now >= end);
@@ -188,16 +188,16 @@ internal sealed class Simulation
             }
         });
 
-    private void PlanWish(long end) => _clock.After(Around(_parameters.RequestInterval), () =>
+    private void PlanChange(long end) => _clock.After(Around(_parameters.RequestInterval), () =>
         {
             if (_clock.Now < end)
             {
-                WishSomething();
-                PlanWish(end);
+                RequestSomeChange();
+                PlanChange(end);
             }
         });
 
-    private void WishSomething()
+    private void RequestSomeChange()
     {
         if (Leader is { } leader)
         {
@@ -264,7 +264,7 @@ internal sealed class Simulation
     {
         if (_parameters.ChangesMembers && _random.Next(4) == 0)
         {
-            WishSomething();
+            RequestSomeChange();
         }
 
         if (_network.IsHealthy || _random.Next(100) >= _parameters.LeaderStruckPercent)

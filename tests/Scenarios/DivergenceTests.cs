@@ -330,7 +330,7 @@ public sealed class DivergenceTests
                 cluster.QuarantineFiles(node).Length > 0
                 && cluster[node].Repair is null
                 && cluster[node].Verification is { } v
-                && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == NodeHealth.Healthy,
+                && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == ComparisonVerdict.Healthy,
             $"node {node} is healed and verified"
         );
 }

@@ -266,7 +266,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
     public void ReplaceFile(int node, int byNodes)
     {
         var draft = DatabasePath(node) + ".draft";
-        using (var content = DatabaseSnapshot.Open("main", DatabasePath(byNodes), index: null))
+        using (var content = PinnedDatabase.Open("main", DatabasePath(byNodes), index: null))
         {
             content.CopyTo(draft);
         }

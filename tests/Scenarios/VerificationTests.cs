@@ -30,7 +30,7 @@ public sealed class VerificationTests
         {
             var result = await VerifyAsync(cluster, node);
             result.Outcome.Should().Be(VerificationOutcome.Equal);
-            result.Nodes.Select(n => n.Health).Should().AllBeEquivalentTo(NodeHealth.Healthy).And.HaveCount(3);
+            result.Nodes.Select(n => n.Health).Should().AllBeEquivalentTo(ComparisonVerdict.Healthy).And.HaveCount(3);
             result.Differences.Should().BeEmpty();
         }
 
@@ -44,7 +44,7 @@ public sealed class VerificationTests
         await cluster.CrashAsync(2);
         var result = await VerifyAsync(cluster, 1);
         result.Outcome.Should().Be(VerificationOutcome.Incomplete);
-        result.Nodes.Single(n => n.Node == new NodeId(2)).Health.Should().Be(NodeHealth.Silent);
+        result.Nodes.Single(n => n.Node == new NodeId(2)).Health.Should().Be(ComparisonVerdict.Silent);
     }
 
     [ScenarioTheory]
@@ -233,7 +233,7 @@ public sealed class VerificationTests
         await cluster.StartAsync(2);
         await cluster.UntilAsync(() => cluster[2].Verification?.Outcome == VerificationOutcome.Equal, "the quick check finds nothing");
         var found = await VerifyAsync(cluster, 0);
-        found.HealthOf(new(2)).Should().Be(NodeHealth.Damaged);
+        found.HealthOf(new(2)).Should().Be(ComparisonVerdict.Damaged);
         await cluster.UntilAsync(() => !cluster[2].IsReady, "node 2 has the result");
 
         await cluster.CrashAsync(1);
@@ -310,7 +310,7 @@ public sealed class VerificationTests
 
         ended.Release();
 
-        (await verification).HealthOf(new(1)).Should().Be(NodeHealth.Differs);
+        (await verification).HealthOf(new(1)).Should().Be(ComparisonVerdict.Differs);
     }
 
     [Scenario]
@@ -381,7 +381,7 @@ public sealed class VerificationTests
         await cluster.SettleAsync();
         var result = await VerifyAsync(cluster, 0, repairs: true);
         result.Outcome.Should().Be(VerificationOutcome.NoMajority);
-        result.Nodes.Select(n => n.Health).Should().AllBeEquivalentTo(NodeHealth.Undecided);
+        result.Nodes.Select(n => n.Health).Should().AllBeEquivalentTo(ComparisonVerdict.Undecided);
         result.Differences.Should().ContainSingle().Which.Should().BeEquivalentTo(new { Table = "w", Keys = (string[])["rowid = 3"] });
         await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("no majority")));
         for (var node = 0; node < 3; node++)
@@ -403,7 +403,7 @@ public sealed class VerificationTests
         await cluster.SettleAsync();
         var found = await VerifyAsync(cluster, 2);
         found.Outcome.Should().Be(VerificationOutcome.Differs);
-        found.Nodes.Single(n => n.Health == NodeHealth.Differs).Node.Should().Be(new NodeId(1));
+        found.Nodes.Single(n => n.Health == ComparisonVerdict.Differs).Node.Should().Be(new NodeId(1));
         found.Differences.Single().Keys.Should().Equal("rowid = 2", "rowid = 4");
         await cluster.UntilAsync(() => cluster[1].Verification is not null, "node 1 has the result");
         cluster[1].Verification!.Differences.Should().BeEquivalentTo(found.Differences, "every node knows the result");
@@ -821,7 +821,7 @@ public sealed class VerificationTests
                 cluster.QuarantineFiles(node).Length > 0 | cluster.Messages.Any(m => m.Contains("the copy is installed"))
                 && cluster[node].Repair is null
                 && cluster[node].Verification is { } v
-                && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == NodeHealth.Healthy,
+                && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == ComparisonVerdict.Healthy,
             $"node {node} is healed and verified"
         );
 

@@ -136,7 +136,7 @@ internal class SimulatedCluster : IAsyncDisposable
     {
         var copy = Path.Combine(Folder, $"copy-{node.Id}");
         var path = _machines[node.Id.Value].Folder.DatabasePath(database);
-        using var snapshot = DatabaseSnapshot.Open(database, path, index: null, new() { Library = library ?? SqliteLibrary.Bundled });
+        using var snapshot = PinnedDatabase.Open(database, path, index: null, new() { Library = library ?? SqliteLibrary.Bundled });
         snapshot.CopyTo(copy);
         return copy;
     }

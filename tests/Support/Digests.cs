@@ -5,5 +5,5 @@ namespace DistDb.Tests.Support;
 internal static class Digests
 {
     /// <summary>Reads all databases of a snapshot, in the order of their names.</summary>
-    public static List<DatabaseDigest> Digest(this ContentSnapshot snapshot) => [.. snapshot.Names.Select(n => snapshot.Open(n).Digest())];
+    public static List<DatabaseDigest> Digest(this PinnedDatabases snapshot) => [.. snapshot.Names.Select(n => snapshot.Open(n).Digest())];
 }

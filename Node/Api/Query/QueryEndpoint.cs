@@ -22,7 +22,7 @@ internal sealed class QueryEndpoint(
     Gates gates,
     MemoryBudget budget,
     RowStreamWriter rows,
-    QueuedWrites queued
+    DetachedWrites queued
 )
 {
     public static void Map(IEndpointRouteBuilder routes)
@@ -70,7 +70,7 @@ internal sealed class QueryEndpoint(
             ?? throw new RequestRejectedException(
                 FailureCode.NoSuchWrite,
                 $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
-                    + $"accepted it; it keeps results for {QueuedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
+                    + $"accepted it; it keeps results for {DetachedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
                     + "that you sent with an \"id\" can be sent again: it is executed only once. GET /outbox lists offline writes."
             );
         await AnswerAsync(context, write).ConfigureAwait(false);
@@ -98,7 +98,7 @@ internal sealed class QueryEndpoint(
     }
 
     /// <summary>Sends the result of a write, or 202 if it is not known yet.</summary>
-    private async Task AnswerAsync(HttpContext context, QueuedRequest write)
+    private async Task AnswerAsync(HttpContext context, DetachedRequest write)
     {
         if (write.Result.IsCompleted)
         {

@@ -39,7 +39,7 @@ internal sealed record QueryRequest
     public string? Id { get; init; }
 
     /// <summary>Whether the client does not wait for the result of the write.</summary>
-    public bool IsQueued { get; init; }
+    public bool IsDetached { get; init; }
 
     /// <summary>Whether a write of rows may wait in the outbox.</summary>
     public bool IsOffline { get; init; }

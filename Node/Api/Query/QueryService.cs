@@ -26,16 +26,11 @@ internal abstract record QueryOutcome
     public sealed record Ended(WriteResult Result) : QueryOutcome;
 
     /// <summary>It is a write whose client does not wait.</summary>
-    public sealed record Queued(QueuedRequest Write) : QueryOutcome;
+    public sealed record Queued(DetachedRequest Write) : QueryOutcome;
 }
 
 /// <summary>Executes a <see cref="QueryRequest"/>, whether it has arrived as JSON or as a call of the provider. Thread safe.</summary>
-internal sealed class QueryService(
-    ClusterNode node,
-    ReadService reads,
-    WriteService writes,
-    SchemaGate schema,
-    QueuedWrites queued,
+internal sealed class QueryService(ClusterNode node, ReadService reads, WriteService writes, SchemaGate schema, DetachedWrites queued,
     AuditLog audit
 )
 {
@@ -190,7 +185,7 @@ internal sealed class QueryService(
             return new QueryOutcome.Ended(await node.Transfers.CopyAsync(copy, write, timeout, cancellation).ConfigureAwait(false));
         }
 
-        if (request.IsQueued)
+        if (request.IsDetached)
         {
             // The leader rejects it too, but a client that does not wait would never learn that all its writes are dropped.
             if (write.Operation is null && node.Authority.CheckMove(write.Database, passesFence: false) is { } moving)

@@ -104,7 +104,7 @@ internal sealed class RequestFields(CommandKind kind)
             Command = Kind,
             Id = Id,
             Counters = Counters,
-            IsQueued = !Waits,
+            IsDetached = !Waits,
             IsOffline = IsOffline,
             IsStrong = Consistency == "strong",
             IsTentative = Consistency == "tentative",

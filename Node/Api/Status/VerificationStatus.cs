@@ -54,13 +54,13 @@ internal sealed record VerificationStatus(
             ]
         );
 
-    private static string NameOf(NodeHealth health) =>
+    private static string NameOf(ComparisonVerdict health) =>
         health switch
         {
-            NodeHealth.Healthy => "healthy",
-            NodeHealth.Differs => "differs",
-            NodeHealth.Damaged => "damaged",
-            NodeHealth.Silent => "silent",
+            ComparisonVerdict.Healthy => "healthy",
+            ComparisonVerdict.Differs => "differs",
+            ComparisonVerdict.Damaged => "damaged",
+            ComparisonVerdict.Silent => "silent",
             _ => "undecided",
         };
 }

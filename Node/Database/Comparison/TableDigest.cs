@@ -1,7 +1,7 @@
 namespace DistDb.Node.Database.Comparison;
 
 /// <summary>Digest of a table's content, to compare replicas. It does not depend on the order of the rows.</summary>
-/// <param name="Name">The table; <see cref="DatabaseSnapshot.SchemaName"/> for the schema.</param>
+/// <param name="Name">The table; <see cref="PinnedDatabase.SchemaName"/> for the schema.</param>
 /// <param name="RowCount">The number of rows.</param>
 /// <param name="Hash">The sum of all rows' hashes.</param>
 /// <param name="Buckets">The sums of the rows' hashes in each of <see cref="BucketCount"/> buckets, shortened to 64 bits, so that differing

@@ -30,7 +30,7 @@ internal sealed record TableScan(
         [
             // The schema of internal tables may differ between versions.
             new(
-                DatabaseSnapshot.SchemaName,
+                PinnedDatabase.SchemaName,
                 ["type", "name", "tbl_name", "sql"],
                 $"FROM main.sqlite_master WHERE {SchemaListing.IsOfUser("tbl_name")} ORDER BY type, name",
                 2,
@@ -57,7 +57,7 @@ internal sealed record TableScan(
             .Where(scan => !scan.Name.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))
             // A restore changes the quotes in the definitions of renamed shadow tables.
             .Select(scan =>
-                scan.Name == DatabaseSnapshot.SchemaName
+                scan.Name == PinnedDatabase.SchemaName
                     ? scan with
                     {
                         Columns = ["type", "name", "tbl_name", "replace(sql, char(39), char(34))"],

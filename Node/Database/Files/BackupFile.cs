@@ -16,7 +16,7 @@ internal static class BackupFile
     private const string Table = InternalSchema.Prefix + "backup";
 
     /// <summary>Creates a backup from a page-by-page copy, which is deleted.</summary>
-    /// <param name="copy">The result of <see cref="Comparison.DatabaseSnapshot.CopyTo"/>.</param>
+    /// <param name="copy">The result of <see cref="Comparison.PinnedDatabase.CopyTo"/>.</param>
     /// <param name="path">The file to create.</param>
     /// <param name="description">The description to store in it.</param>
     /// <param name="extensions">The extensions that the database may use; null for none.</param>

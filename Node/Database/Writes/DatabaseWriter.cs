@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Writes;
 /// <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and finally <see cref="Commit"/>
 /// or <see cref="Rollback"/>.
 /// <para>Between entries it holds the file's write lock (<see cref="WriterTransaction"/>). On the leader, the effects of one interactive
-/// transaction may be present then, or on top of a proposed entry (<see cref="InteractiveSession"/>).</para>
+/// transaction may be present then, or on top of a proposed entry (<see cref="TransactionSavepoint"/>).</para>
 /// <para>Its parts have no locks of their own, so only the writer may use them.</para>
 /// </summary>
 internal sealed class DatabaseWriter : IDisposable
@@ -36,7 +36,7 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly FileCompactor _compactor;
     private readonly WriteSavepoint _savepoint;
     private readonly InteractiveStatementExecutor _interactive;
-    private readonly InteractiveSession _session;
+    private readonly TransactionSavepoint _session;
     private readonly WriteExecutor _writes;
 
     // The writes that the leader has executed in the open entry. They are repeated if an interactive statement rolls them back.
@@ -295,7 +295,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="limit">The time limit for all statements together.</param>
     /// <returns>Why it cannot be committed, or null. After a failure, check <see cref="TransactionLost"/>.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Confirm(InteractiveTransaction transaction, WriteRights rights, TimeSpan limit)
+    public Failure? Confirm(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
         RequireEntry();
 
@@ -315,7 +315,7 @@ internal sealed class DatabaseWriter : IDisposable
         {
             // Nothing was proposed yet, so the caller can execute the other writes again.
             _transaction.Rollback();
-            return InteractiveTransaction.Irreproducible;
+            return TransactionJournal.Irreproducible;
         }
     }
 
@@ -534,7 +534,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
     /// <param name="limit">The time limit of the statement.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StepOutcome Step(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
+    public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
         InSession(rights, () =>
             Resume(transaction, rights, limit) ?? _session.Step(statement, rights, _begun ? _onEntryMax : limit, _begun)
         );
@@ -543,7 +543,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
     /// <inheritdoc cref="Step" path="/param"/>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StepOutcome Describe(InteractiveTransaction transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
+    public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
         InSession(rights, () => Resume(transaction, rights, limit) ?? _session.Describe(statement));
 
     /// <summary>Rolls back the effects of the current interactive transaction, if there is one, until it continues.</summary>
@@ -617,7 +617,7 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>Makes the effects of a transaction present. Returns null, or the outcome of its request if that is not possible.</summary>
-    private StepOutcome? Resume(InteractiveTransaction transaction, WriteRights rights, TimeSpan limit)
+    private StepOutcome? Resume(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
         if (!_session.IsPresent(transaction))
         {

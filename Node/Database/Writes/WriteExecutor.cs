@@ -208,7 +208,7 @@ internal sealed class WriteExecutor(
         if (rights.Expected is { } expected && expected != effect)
         {
             savepoint.Rollback();
-            return new WriteOutcome.Failed(InteractiveTransaction.Irreproducible);
+            return new WriteOutcome.Failed(TransactionJournal.Irreproducible);
         }
 
         var tooLarge = (bytesBefore is { } before ? size.Check(before, statements.OnlyDeletes) : null)

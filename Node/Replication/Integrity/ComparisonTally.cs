@@ -73,11 +73,11 @@ internal sealed class ComparisonTally
     {
         var report = _reports[node];
         var health =
-            report.Problem is not null ? NodeHealth.Silent
-            : Healthy.Contains(node) ? NodeHealth.Healthy
-            : report.Damage is not null ? NodeHealth.Damaged
-            : Healthy.Count == 0 ? NodeHealth.Undecided
-            : NodeHealth.Differs;
+            report.Problem is not null ? ComparisonVerdict.Silent
+            : Healthy.Contains(node) ? ComparisonVerdict.Healthy
+            : report.Damage is not null ? ComparisonVerdict.Damaged
+            : Healthy.Count == 0 ? ComparisonVerdict.Undecided
+            : ComparisonVerdict.Differs;
         return new(node, health, report.Damage, report.Problem);
     }
 

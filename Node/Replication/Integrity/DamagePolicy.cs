@@ -62,7 +62,7 @@ internal sealed class DamagePolicy(
                 return false;
             }
 
-            var isDamaged = DatabaseSnapshot.IsDamaged(path, databases.Options, _checkTime, databases.RenameLock) == true;
+            var isDamaged = PinnedDatabase.IsDamaged(path, databases.Options, _checkTime, databases.RenameLock) == true;
             var now = time.GetTickMs();
             _nextCheckAtMs = isDamaged ? now : now + (PauseFactor * (now - started));
             return isDamaged;

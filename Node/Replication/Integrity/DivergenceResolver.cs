@@ -26,20 +26,20 @@ internal sealed class DivergenceResolver(
     private readonly SortedDictionary<LogIndex, Question> _questions = [];
 
     /// <summary>Processes a peer's answer, and responds.</summary>
-    public void Receive(NodeId from, ReplayVote opinion, long nowMs)
+    public void Receive(NodeId from, ReplayVote vote, long nowMs)
     {
         lock (_lock)
         {
-            Find(opinion.Index, opinion.Database, nowMs).ReplayResults[from] = (
-                new(opinion.Effect, opinion.Origin) { IsDecided = opinion.IsDecided },
+            Find(vote.Index, vote.Database, nowMs).ReplayResults[from] = (
+                new(vote.Effect, vote.Origin) { IsDecided = vote.IsDecided },
                 nowMs
             );
             UpdateDispute(nowMs);
         }
 
-        if (opinion.IsQuestion && own.At(opinion.Database, opinion.Index) is { } mine)
+        if (vote.IsQuestion && own.At(vote.Database, vote.Index) is { } mine)
         {
-            Broadcast(opinion with { Effect = mine.Effect, Origin = mine.Origin, IsDecided = mine.IsDecided, IsQuestion = false });
+            Broadcast(vote with { Effect = mine.Effect, Origin = mine.Origin, IsDecided = mine.IsDecided, IsQuestion = false });
         }
     }
 
@@ -81,9 +81,9 @@ internal sealed class DivergenceResolver(
             UpdateDispute(nowMs);
         }
 
-        foreach (var opinion in asked)
+        foreach (var vote in asked)
         {
-            Broadcast(opinion);
+            Broadcast(vote);
         }
 
         return open;
@@ -104,11 +104,11 @@ internal sealed class DivergenceResolver(
 
     private bool IsWaitingAt(Question question) => health.Of(question.Database).Divergence?.Index == question.Index;
 
-    private void Broadcast(ReplayVote opinion)
+    private void Broadcast(ReplayVote vote)
     {
         foreach (var peer in peers())
         {
-            send(peer, opinion);
+            send(peer, vote);
         }
     }
 
@@ -135,13 +135,13 @@ internal sealed class DivergenceResolver(
 
     private ReplayVoteTally Votes(Question question)
     {
-        var opinions = question.ReplayResults.ToDictionary(o => o.Key, o => o.Value.Opinion);
+        var votes = question.ReplayResults.ToDictionary(o => o.Key, o => o.Value.Vote);
         if (own.At(question.Database, question.Index) is { } mine)
         {
-            opinions[self] = mine;
+            votes[self] = mine;
         }
 
-        var tally = new ReplayVoteTally(members(), opinions);
+        var tally = new ReplayVoteTally(members(), votes);
         question.Majority ??= tally.Majority;
         return tally;
     }
@@ -182,7 +182,7 @@ internal sealed class DivergenceResolver(
 
         public long OpenedAtMs { get; } = openedAtMs;
 
-        public Dictionary<NodeId, (ReplayOpinion Opinion, long AtMs)> ReplayResults { get; } = [];
+        public Dictionary<NodeId, (EffectVote Vote, long AtMs)> ReplayResults { get; } = [];
 
         /// <summary>The effect that a majority of the voters saw, once known. It stays, even if voters stop responding.</summary>
         public ulong? Majority { get; set; }

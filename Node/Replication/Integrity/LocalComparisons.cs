@@ -321,7 +321,7 @@ internal sealed class LocalComparisons(
         }
     }
 
-    private sealed record Comparison(CompareOperation Operation, ContentSnapshot Content) : IDisposable
+    private sealed record Comparison(CompareOperation Operation, PinnedDatabases Content) : IDisposable
     {
         // Never disposed: it has no timer.
         private readonly CancellationTokenSource _ended = new();
@@ -337,7 +337,7 @@ internal sealed class LocalComparisons(
         public Task? Work { get; set; }
 
         /// <summary>The databases that were read, or are being read.</summary>
-        public List<DatabaseSnapshot> Read { get; } = [];
+        public List<PinnedDatabase> Read { get; } = [];
 
         /// <summary>The final reply, once there is one.</summary>
         public ComparisonReply? Reply { get; set; }

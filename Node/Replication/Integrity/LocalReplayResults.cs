@@ -50,7 +50,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     /// </summary>
     /// <param name="database">The entry's file.</param>
     /// <param name="index">The entry.</param>
-    public ReplayOpinion? At(string database, LogIndex index)
+    public EffectVote? At(string database, LogIndex index)
     {
         // The position first: a lane skips entries only after its file's health has changed.
         var isApplied = index <= position.AppliedOf(database);
@@ -71,7 +71,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
 /// <summary>What a node says about the effect of an entry.</summary>
 /// <param name="Effect"><see cref="LocalReplayResults.AsRecorded"/>, or a digest of another effect.</param>
 /// <param name="Origin">The <see cref="CopyRecords.OriginOf"/> its file.</param>
-internal readonly record struct ReplayOpinion(ulong Effect, ulong Origin)
+internal readonly record struct EffectVote(ulong Effect, ulong Origin)
 {
     /// <summary>Whether a majority or an operator has already decided for that effect.</summary>
     public bool IsDecided { get; init; }

@@ -24,7 +24,7 @@ internal sealed partial class RepairCoordinator(
     CopyRecords copies,
     MemberDirectory directory,
     RaftLoop raft,
-    WriteLoop writes,
+    WriteWorkers writes,
     CopyRequests requests,
     SnapshotSender sender,
     ReplicaVerifier verifier,
@@ -197,7 +197,7 @@ internal sealed partial class RepairCoordinator(
     /// <param name="isOfContent">Whether it is about this node's current content.</param>
     public void OnVerified(VerificationResult result, bool isOfContent)
     {
-        if (isOfContent && result.Scope != VerificationScope.Changed && result.HealthOf(self) == NodeHealth.Healthy)
+        if (isOfContent && result.Scope != VerificationScope.Changed && result.HealthOf(self) == ComparisonVerdict.Healthy)
         {
             copies.Confirm(result.Database, result.FirstIndex);
             if (result.Database is null && copies.HasUnconfirmed)
@@ -219,7 +219,7 @@ internal sealed partial class RepairCoordinator(
         }
 
         instruments.Verified(result.OutcomeName, result.Duration);
-        var healthyCount = result.Nodes.Count(n => n.Health == NodeHealth.Healthy);
+        var healthyCount = result.Nodes.Count(n => n.Health == ComparisonVerdict.Healthy);
         LogVerified(result.DatabaseCount, result.Index, (long)result.Duration.TotalMilliseconds, healthyCount, result.Nodes.Count);
         if (result.Nodes.FirstOrDefault(n => n.Node == self)?.Problem is { } problem)
         {
@@ -327,10 +327,10 @@ internal sealed partial class RepairCoordinator(
         var nodes = result.Nodes.Select(n =>
             n.Health switch
             {
-                NodeHealth.Damaged => $"node {n.Node} is damaged ({n.Damage})",
-                NodeHealth.Differs => $"node {n.Node} differs",
-                NodeHealth.Silent => $"node {n.Node} was not compared ({n.Problem})",
-                NodeHealth.Undecided => $"node {n.Node} is undecided",
+                ComparisonVerdict.Damaged => $"node {n.Node} is damaged ({n.Damage})",
+                ComparisonVerdict.Differs => $"node {n.Node} differs",
+                ComparisonVerdict.Silent => $"node {n.Node} was not compared ({n.Problem})",
+                ComparisonVerdict.Undecided => $"node {n.Node} is undecided",
                 _ => $"node {n.Node} is healthy",
             }
         );
@@ -402,7 +402,7 @@ internal sealed partial class RepairCoordinator(
             LogDifferences(database, result.Index, Describe(result));
         }
 
-        NodeId[] healthy = [.. result.Nodes.Where(n => n.Health == NodeHealth.Healthy).Select(n => n.Node)];
+        NodeId[] healthy = [.. result.Nodes.Where(n => n.Health == ComparisonVerdict.Healthy).Select(n => n.Node)];
         if (result.IsOperatorsChoice)
         {
             resolver.Forget(database, _time.GetTickMs());
@@ -416,7 +416,7 @@ internal sealed partial class RepairCoordinator(
         }
 
         // A single node has no healthy peer, and stops.
-        if (!isOfContent || result.HealthOf(self) < NodeHealth.Differs || (healthy.Length == 0 && result.Nodes.Count > 1))
+        if (!isOfContent || result.HealthOf(self) < ComparisonVerdict.Differs || (healthy.Length == 0 && result.Nodes.Count > 1))
         {
             return;
         }
@@ -428,7 +428,7 @@ internal sealed partial class RepairCoordinator(
             var what = result.Nodes.Single(n => n.Node == self).Damage is { } damage
                 ? $"is damaged ({damage})"
                 : $"differs from the majority ({Names(healthy)})";
-            NodeId[] unfit = [.. result.Nodes.Where(n => n.Health >= NodeHealth.Differs).Select(n => n.Node)];
+            NodeId[] unfit = [.. result.Nodes.Where(n => n.Health >= ComparisonVerdict.Differs).Select(n => n.Node)];
             Discard(database, $"At entry {result.Index}, this node's database \"{database}\" {what}.", unfit);
         }
     }

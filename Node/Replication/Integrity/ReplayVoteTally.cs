@@ -7,21 +7,21 @@ namespace DistDb.Node.Replication.Integrity;
 internal sealed class ReplayVoteTally
 {
     private readonly Membership _members;
-    private readonly Dictionary<NodeId, ulong> _opinions;
+    private readonly Dictionary<NodeId, ulong> _votes;
 
     /// <param name="members">The members; only voters count.</param>
-    /// <param name="opinions">What nodes saw. Those that have not answered are missing.</param>
-    public ReplayVoteTally(Membership members, IReadOnlyDictionary<NodeId, ReplayOpinion> opinions)
+    /// <param name="votes">What nodes saw. Those that have not answered are missing.</param>
+    public ReplayVoteTally(Membership members, IReadOnlyDictionary<NodeId, EffectVote> votes)
     {
         _members = members;
-        _opinions = opinions.ToDictionary(o => o.Key, o => o.Value.Effect);
+        _votes = votes.ToDictionary(o => o.Key, o => o.Value.Effect);
         VoterCount = members.Voters.Count();
         Quorum = Raft.Quorum.Size(VoterCount);
 
         // Those who have decided may have replaced their files since, so a node that replays the entry later would get too few votes.
-        var decided = opinions.Values.Where(o => o.IsDecided).Select(o => (ulong?)o.Effect).FirstOrDefault();
+        var decided = votes.Values.Where(o => o.IsDecided).Select(o => (ulong?)o.Effect).FirstOrDefault();
         Majority = decided
-            ?? opinions
+            ?? votes
                 .GroupBy(o => o.Value.Effect, o => (o.Key, o.Value.Origin))
                 .FirstOrDefault(same => Witnesses.AreMajority(members, same, _ => false))
                 ?.Key;
@@ -37,14 +37,14 @@ internal sealed class ReplayVoteTally
 
     /// <summary>Members that saw a different effect.</summary>
     public IReadOnlyList<NodeId> Opponents(ulong effect) =>
-        [.. _members.Members.Select(m => m.Id).Where(m => _opinions.TryGetValue(m, out var its) && its != effect)];
+        [.. _members.Members.Select(m => m.Id).Where(m => _votes.TryGetValue(m, out var its) && its != effect)];
 
     /// <summary>The votes as text, such as <c>node 0 has the recorded result, nodes 1 and 2 have not reported</c>.</summary>
     public string Describe()
     {
         List<string> parts = [];
         foreach (
-            var group in _members.Voters.GroupBy(v => _opinions.TryGetValue(v, out var its) ? its : (ulong?)null).OrderBy(g => g.First())
+            var group in _members.Voters.GroupBy(v => _votes.TryGetValue(v, out var its) ? its : (ulong?)null).OrderBy(g => g.First())
         )
         {
             NodeId[] nodes = [.. group];

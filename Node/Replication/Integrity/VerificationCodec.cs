@@ -86,7 +86,7 @@ internal static class VerificationCodec
             reader.ReadBool(),
             (VerificationOutcome)reader.ReadByte(),
             ReadList<NodeVerdict>(ref reader, (ref r) =>
-                new(ReadNode(ref r), (NodeHealth)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
+                new(ReadNode(ref r), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
             ),
             ReadList<TableDifference>(ref reader, (ref r) =>
                 new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadTexts(), r.ReadText())

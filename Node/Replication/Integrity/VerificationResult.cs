@@ -60,7 +60,7 @@ internal sealed record VerificationResult(
         };
 
     /// <summary>The result for a node, which need not be a member.</summary>
-    public NodeHealth HealthOf(NodeId node) => Nodes.FirstOrDefault(n => n.Node == node)?.Health ?? NodeHealth.Silent;
+    public ComparisonVerdict HealthOf(NodeId node) => Nodes.FirstOrDefault(n => n.Node == node)?.Health ?? ComparisonVerdict.Silent;
 
     /// <summary>
     /// Adds the result of a later comparison of the same nodes. The worst outcome counts, and the worst result of each node.
@@ -100,10 +100,10 @@ internal enum VerificationOutcome
 /// <summary>The result for one node.</summary>
 /// <param name="Damage">What SQLite found wrong with its files, or null.</param>
 /// <param name="Problem">Why it could not check its content, as a clause; otherwise null.</param>
-internal sealed record NodeVerdict(NodeId Node, NodeHealth Health, string? Damage, string? Problem);
+internal sealed record NodeVerdict(NodeId Node, ComparisonVerdict Health, string? Damage, string? Problem);
 
 /// <summary>The state of a node's content, from the best to the worst.</summary>
-internal enum NodeHealth
+internal enum ComparisonVerdict
 {
     /// <summary>The same as on the majority.</summary>
     Healthy,

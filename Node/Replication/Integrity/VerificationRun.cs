@@ -236,7 +236,7 @@ internal sealed class VerificationRun(
 
         if (!tables.ContainsKey(reference) || tables.Count == 1)
         {
-            return [new(database, DatabaseSnapshot.SchemaName, tally.Differing, [], "the tables that differ could not be determined")];
+            return [new(database, PinnedDatabase.SchemaName, tally.Differing, [], "the tables that differ could not be determined")];
         }
 
         var comparison = new TableComparison(database, reference, tables);

@@ -152,22 +152,22 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
             _differing.Add(database);
         }
 
-        if (!isOfContent || result.Nodes.FirstOrDefault(n => n.Node == self) is not { Health: not NodeHealth.Silent } verdict)
+        if (!isOfContent || result.Nodes.FirstOrDefault(n => n.Node == self) is not { Health: not ComparisonVerdict.Silent } verdict)
         {
             return;
         }
 
-        if (verdict.Health >= NodeHealth.Differs)
+        if (verdict.Health >= ComparisonVerdict.Differs)
         {
             _bad.Add(database);
         }
-        else if (verdict.Health == NodeHealth.Healthy && (result.ChecksIndexes || verdict.Damage is not null))
+        else if (verdict.Health == ComparisonVerdict.Healthy && (result.ChecksIndexes || verdict.Damage is not null))
         {
             _bad.Remove(database);
             _ = verdict.Damage is null ? _damagedEverywhere.Remove(database) : _damagedEverywhere.Add(database);
         }
 
-        if (verdict.Health == NodeHealth.Healthy && !_bad.Contains(database))
+        if (verdict.Health == ComparisonVerdict.Healthy && !_bad.Contains(database))
         {
             _confirmed.Add(database);
         }
@@ -187,7 +187,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     public bool OnVerified(VerificationResult result, bool isOfContent, Func<string, bool> exists, long nowMs)
     {
         var hasPassed = isOfContent && result is { Scope: VerificationScope.All, ChecksIndexes: true };
-        _bad.RemoveWhere(bad => !exists(bad) || (hasPassed && result.HealthOf(self) == NodeHealth.Healthy));
+        _bad.RemoveWhere(bad => !exists(bad) || (hasPassed && result.HealthOf(self) == ComparisonVerdict.Healthy));
         _suspects.UnionWith(_bad);
         isOfContent &= _bad.Count == 0;
         Plan(result, isOfContent, nowMs);
@@ -203,8 +203,8 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
 
         // Without a majority for one database, no node counts as healthy, but the other databases were compared.
         if (
-            result.Nodes.Any(n => n.Health == NodeHealth.Healthy)
-            || (result.Outcome == VerificationOutcome.NoMajority && result.Nodes.Count(n => n.Health != NodeHealth.Silent) > 1)
+            result.Nodes.Any(n => n.Health == ComparisonVerdict.Healthy)
+            || (result.Outcome == VerificationOutcome.NoMajority && result.Nodes.Count(n => n.Health != ComparisonVerdict.Silent) > 1)
         )
         {
             ComparedUpTo = result.ListedAt;
@@ -213,19 +213,19 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         if (result.Scope == VerificationScope.Changed)
         {
             _regularAtMs = nowMs + (long)(options.VerifyInterval - result.Duration).TotalMilliseconds;
-            _scrubbedUntil = result.Nodes.Any(n => n.Health != NodeHealth.Silent) ? result.At - result.Duration : _scrubbedUntil;
+            _scrubbedUntil = result.Nodes.Any(n => n.Health != ComparisonVerdict.Silent) ? result.At - result.Duration : _scrubbedUntil;
             return;
         }
 
-        var health = isOfContent ? result.HealthOf(self) : NodeHealth.Silent;
-        if (health == NodeHealth.Healthy)
+        var health = isOfContent ? result.HealthOf(self) : ComparisonVerdict.Silent;
+        if (health == ComparisonVerdict.Healthy)
         {
             (_isAllConfirmed, _isNeeded, _neededAfter, _backoffMs) = (true, false, null, BackoffMinMs);
         }
         else if (result.FirstIndex > _neededAfter)
         {
             // If all nodes took part and had no majority, they would have none again.
-            _isNeeded = health == NodeHealth.Silent || !result.Repairs || result.Nodes.Any(node => node.Health == NodeHealth.Silent);
+            _isNeeded = health == ComparisonVerdict.Silent || !result.Repairs || result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent);
             (_neededAfter, _askAtMs, _backoffMs) = (null, nowMs + _backoffMs, Math.Min(2 * _backoffMs, BackoffMaxMs));
         }
     }

@@ -47,18 +47,18 @@ internal sealed partial class MembershipManager(
     /// <exception cref="OperationCanceledException">The change was not seen in time; it may still happen.</exception>
     public async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
     {
-        var wish = new PendingChange(change, caller, runtime);
+        var pending = new PendingChange(change, caller, runtime);
         long number;
         lock (_lock)
         {
             number = _nextNumber++;
-            _pendingChanges.Add(number, wish);
+            _pendingChanges.Add(number, pending);
         }
 
         try
         {
-            Carry(number, wish);
-            return await wish.Outcome.Task.WaitAsync(cancellationToken);
+            Carry(number, pending);
+            return await pending.Outcome.Task.WaitAsync(cancellationToken);
         }
         finally
         {
@@ -94,17 +94,17 @@ internal sealed partial class MembershipManager(
         List<(long Number, PendingChange PendingChange)> due;
         lock (_lock)
         {
-            foreach (var wish in _pendingChanges.Values.Where(w => view.IsCommitted && MembershipPolicy.IsDone(view.Membership, w.Change)))
+            foreach (var pending in _pendingChanges.Values.Where(w => view.IsCommitted && MembershipPolicy.IsDone(view.Membership, w.Change)))
             {
-                wish.Outcome.TrySetResult(null);
+                pending.Outcome.TrySetResult(null);
             }
 
             due = [.. _pendingChanges.Where(w => now - w.Value.AskedAtMs >= AskAgainMs).Select(w => (w.Key, w.Value))];
         }
 
-        foreach (var (number, wish) in due)
+        foreach (var (number, pending) in due)
         {
-            Carry(number, wish);
+            Carry(number, pending);
         }
 
         if (now - _joinForwardedAtMs >= AskAgainMs)
@@ -150,12 +150,12 @@ internal sealed partial class MembershipManager(
         }
     }
 
-    private void Carry(long number, PendingChange wish)
+    private void Carry(long number, PendingChange pending)
     {
-        wish.AskedAtMs = runtime.Time.GetTickMs();
-        if (Submit(new(number, wish.Change) { Caller = wish.Caller }) is { } failure)
+        pending.AskedAtMs = runtime.Time.GetTickMs();
+        if (Submit(new(number, pending.Change) { Caller = pending.Caller }) is { } failure)
         {
-            wish.Outcome.TrySetResult(failure);
+            pending.Outcome.TrySetResult(failure);
         }
     }
 

@@ -30,7 +30,7 @@ internal sealed class Outbox : IDisposable
     private readonly Lock _lock = new();
     private readonly OutboxFile _store;
     private readonly OfflineOptions _options;
-    private readonly WaitingWrites _size;
+    private readonly WriteLimits _size;
     private readonly SortedDictionary<string, Queue> _queues = new(StringComparer.Ordinal);
 
     // For each database, the OfflineContext.Seen of a write that begins now.

@@ -23,7 +23,7 @@ namespace DistDb.Node.Replication.Snapshots;
 /// <param name="instruments">Metrics, or null.</param>
 internal sealed class SnapshotSender(
     DatabaseSet databases,
-    Func<string, LogIndex, Task<ContentSnapshot?>> pin,
+    Func<string, LogIndex, Task<PinnedDatabases?>> pin,
     Func<string, ulong?> originOf,
     Action<string, string> onDamage,
     Func<LogIndex, Term> termAt,
@@ -200,7 +200,7 @@ internal sealed class SnapshotSender(
     private async Task<Snapshot?> BeginAsync(NodeId to, SnapshotRequest request)
     {
         var (name, started) = (request.Database, runtime.Time.GetTimestamp());
-        ContentSnapshot? content = null;
+        PinnedDatabases? content = null;
         try
         {
             content = await pin(name, request.MinIndex);
@@ -242,7 +242,7 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>A snapshot for one peer. It reads its file once, and remembers the chunks that the peer may request again.</summary>
-    private sealed class Snapshot(NodeId to, SnapshotOffer offer, ContentSnapshot content, NodeRuntime runtime) : IDisposable
+    private sealed class Snapshot(NodeId to, SnapshotOffer offer, PinnedDatabases content, NodeRuntime runtime) : IDisposable
     {
         private readonly Lock _reading = new();
         private readonly SnapshotHash _hash = new();

@@ -8,7 +8,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// An interactive transaction at the leader. The lock of <see cref="TransactionManager"/> guards it, except while it
+/// An interactive transaction at the leader. The lock of <see cref="LeaderTransactions"/> guards it, except while it
 /// has an <see cref="Execution"/>.
 /// </summary>
 internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart start, MemoryReservation memory)
@@ -28,7 +28,7 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     public ulong Incarnation { get; set; }
 
     /// <summary>Its executed statements; null until the first one, or its turn.</summary>
-    public InteractiveTransaction? Content { get; set; }
+    public TransactionJournal? Content { get; set; }
 
     /// <summary>The time that its statements have taken, with their repetitions.</summary>
     public TimeSpan Spent { get; set; } = TimeSpan.FromMilliseconds(start.ReadsMs);

@@ -15,7 +15,7 @@ namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
 /// An interactive transaction, on the client's node. It reads from a snapshot on this node until its first write. After that it runs on the
-/// leader (<see cref="TransactionManager"/>), and this class forwards the statements. Not thread safe, except for <see cref="Lose"/>,
+/// leader (<see cref="LeaderTransactions"/>), and this class forwards the statements. Not thread safe, except for <see cref="Lose"/>,
 /// <see cref="TryLose"/>, <see cref="Dispose"/>, <see cref="Describe"/> and <see cref="FindTimeout"/>.
 /// </summary>
 internal sealed class Transaction : IDisposable
@@ -27,7 +27,7 @@ internal sealed class Transaction : IDisposable
     private const int SavepointBytes = 32;
 
     private readonly TransactionRegistry _owner;
-    private readonly LeaderConnection _desk;
+    private readonly LeaderConnection _leaderCalls;
     private readonly TransactionOptions _options;
     private readonly Guid _id;
 
@@ -59,10 +59,10 @@ internal sealed class Transaction : IDisposable
     private readonly long _begunAt;
     private volatile Progress _progress;
 
-    internal Transaction(TransactionRegistry owner, LeaderConnection desk, TransactionOptions options, Guid id)
+    internal Transaction(TransactionRegistry owner, LeaderConnection leaderCalls, TransactionOptions options, Guid id)
     {
         (_owner, _id) = (owner, id);
-        _desk = desk;
+        _leaderCalls = leaderCalls;
         _options = options;
         _asOf = options.AsOf;
         _memory = owner.Limits.Memory.Open(options.Token?.Share);
@@ -202,7 +202,7 @@ internal sealed class Transaction : IDisposable
         Enter(ActivityItem.Idle, _progress.Sql);
         if (_leader is var (leader, term))
         {
-            _desk.Tell(leader, new(term, _id, 0, 0, null, null) { IsKeepAlive = true });
+            _leaderCalls.Tell(leader, new(term, _id, 0, 0, null, null) { IsKeepAlive = true });
         }
     }
 
@@ -492,7 +492,7 @@ internal sealed class Transaction : IDisposable
         EndSnapshot();
         if (_leader is { } leader)
         {
-            _desk.Abandon(leader.Leader, new(leader.Term, _id, int.MaxValue, 0, null, null));
+            _leaderCalls.Abandon(leader.Leader, new(leader.Term, _id, int.MaxValue, 0, null, null));
         }
 
         Release();
@@ -659,7 +659,7 @@ internal sealed class Transaction : IDisposable
                         return Over(TokenRoles.Refusal("Writing", TokenRole.Write, _options.Role));
                     }
 
-                    if (await _desk.LeaderAsync(deadline, cancellationToken) is not { } leader)
+                    if (await _leaderCalls.LeaderAsync(deadline, cancellationToken) is not { } leader)
                     {
                         return Over(_owner.NoLeader());
                     }
@@ -703,7 +703,7 @@ internal sealed class Transaction : IDisposable
                     Via = Via,
                 };
                 var started = _owner.Time.GetTimestamp();
-                var reply = await _desk.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken);
+                var reply = await _leaderCalls.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken);
                 _leaderTime += statement is null ? TimeSpan.Zero : _owner.Time.GetElapsedTime(started);
                 if (reply is null && _number == 0 && !IsOver && !deadline.HasPassed)
                 {

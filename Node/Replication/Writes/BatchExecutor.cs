@@ -31,7 +31,7 @@ internal sealed class BatchExecutor(
     RaftLoop raft,
     WriteScheduler scheduler,
     WriteQueue queue,
-    TransactionManager transactions,
+    LeaderTransactions transactions,
     AppliedState applied,
     Authority authority,
     WriteResponder responder,
@@ -403,7 +403,7 @@ internal sealed class BatchExecutor(
         {
             KeepsDamaged = damage.KeepsDamaged,
             FollowerRoom = _followerRoom,
-            DiscardsRows = write.IsQueued,
+            DiscardsRows = write.IsDetached,
             Interruption = run.Interruption,
         };
         var isShortened = write.Command.Operation is null && limit > urgent.Remaining + _overrunMax;
@@ -589,7 +589,7 @@ internal sealed class BatchExecutor(
     }
 
     /// <param name="batch">The batch.</param>
-    /// <param name="indexOf">Returns the entry of a duplicate's first copy, which may be in this batch.</param>
+    /// <param name="indexOf">Returns the entry of a duplicate's first attempt, which may be in this batch.</param>
     private void AnswerUnlogged(ExecutedBatch batch, Func<long, LogIndex> indexOf)
     {
         foreach (var (write, outcome) in batch.Unlogged)

@@ -29,7 +29,7 @@ internal sealed class DatabaseReplacer(
     LocalReplayResults replayed,
     CopyRecords copies,
     EntryApplier entries,
-    TransactionManager transactions,
+    LeaderTransactions transactions,
     HealthMonitor health,
     IWriteEvents events,
     RepairTask? unfinished,

@@ -3,17 +3,17 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Remembers the writes that a leader received in its term, so that it executes each once and answers repeated copies like the first. Each
+/// Remembers the writes that a leader received in its term, so that it executes each once and answers repeated attempts like the first. Each
 /// node reports up to which write it needs no more answers, so this contains only writes in progress. Not thread safe.
 /// </summary>
 internal sealed class DuplicateFilter
 {
     private readonly Dictionary<(int Node, ulong Incarnation), Window> _duplicates = [];
 
-    /// <summary>How to handle a copy that arrives.</summary>
+    /// <summary>How to handle an attempt that arrives.</summary>
     public enum Arrival
     {
-        /// <summary>The first copy. It is remembered now.</summary>
+        /// <summary>The first attempt. It is remembered now.</summary>
         New,
 
         /// <summary>Ignore it: the write is in progress or applied, or its node no longer needs the answer.</summary>
@@ -26,20 +26,20 @@ internal sealed class DuplicateFilter
         Early,
     }
 
-    /// <summary>Notes that a copy has arrived.</summary>
+    /// <summary>Notes that an attempt has arrived.</summary>
     /// <param name="id">The write.</param>
     /// <param name="oldestPending">The first write of its node that still needs an answer.</param>
     /// <param name="verdict">The error if it was rejected before.</param>
-    /// <param name="predecessor">The last queued write to its database that its node still waits for; 0 for none, null if the order does
+    /// <param name="predecessor">The last detached write to its database that its node still waits for; 0 for none, null if the order does
     /// not matter.</param>
-    /// <param name="isQueued">Whether it must not follow later writes to its database.</param>
+    /// <param name="isDetached">Whether it must not follow later writes to its database.</param>
     /// <param name="database">Its database.</param>
     public Arrival Arrive(
         WriteId id,
         long oldestPending,
         out Failure? verdict,
         long? predecessor = null,
-        bool isQueued = false,
+        bool isDetached = false,
         string database = ""
     )
     {
@@ -68,7 +68,7 @@ internal sealed class DuplicateFilter
 
         // A later write did not wait for this one, so their node has given up on it.
         if (
-            isQueued
+            isDetached
             && id.Sequence < window.LastOrdered
             && window.Predecessors.Any(p => p.Key > id.Sequence && p.Value.Sequence < id.Sequence && p.Value.Database == database)
         )
@@ -86,7 +86,7 @@ internal sealed class DuplicateFilter
         return Arrival.New;
     }
 
-    /// <summary>Stores the rejection of a write for later copies.</summary>
+    /// <summary>Stores the rejection of a write for later attempts.</summary>
     public void Refuse(WriteId id, Failure verdict)
     {
         if (_duplicates.TryGetValue((id.Node, id.Incarnation), out var window) && id.Sequence >= window.Oldest)

@@ -11,7 +11,7 @@ internal sealed class EarlyWrites(TimeProvider time)
 {
     private readonly Dictionary<int, Origin> _origins = [];
 
-    /// <summary>Holds a write. It replaces an earlier copy.</summary>
+    /// <summary>Holds a write. It replaces an earlier attempt.</summary>
     public void Add(ForwardedWrite write)
     {
         var id = write.Command.Id;

@@ -6,7 +6,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Events of the <see cref="WriteLoop"/>. They are raised by its workers, which continue when the method returns.</summary>
+/// <summary>Events of the <see cref="WriteWorkers"/>. They are raised by its workers, which continue when the method returns.</summary>
 internal interface IWriteEvents
 {
     /// <summary>

@@ -75,13 +75,13 @@ internal sealed class OpenEntry(
     public bool IsRefused { get; private set; }
 
     /// <summary>
-    /// After a rollback, the leader's writes that can be executed again at once, because they are certainly not in the log. A queued write
+    /// After a rollback, the leader's writes that can be executed again at once, because they are certainly not in the log. A detached write
     /// must wait for the log's decision even so, or it could follow a later write of this entry.
     /// </summary>
     public IEnumerable<QueuedWrite> Unsent =>
         Batch is null ? []
         : IsRefused ? Batch.Writes
-        : Batch.Unlogged.Select(u => u.Write).Where(write => !write.IsQueued);
+        : Batch.Unlogged.Select(u => u.Write).Where(write => !write.IsDetached);
 
     /// <summary>Notes where the log has appended the proposal; null if it has rejected it.</summary>
     public void Place(LogIndex? position) => (Index, IsRefused) = (position ?? LogIndex.Zero, position is null);

@@ -15,14 +15,14 @@ namespace DistDb.Node.Replication.Writes;
 /// <para>Why each write is applied exactly once, even if messages are lost or repeated or nodes fail, without storing anything on
 /// disk:</para>
 /// <list type="number">
-/// <item>A copy is addressed to the leader of one term, and only that leader may append it, and only in that term.</item>
-/// <item>Within its term, the leader ignores repeated copies (<see cref="DuplicateFilter"/>).</item>
-/// <item>A copy for another term is sent only after an entry of a later term than the last copy's is committed, and the write's lane
+/// <item>An attempt is addressed to the leader of one term, and only that leader may append it, and only in that term.</item>
+/// <item>Within its term, the leader ignores repeated attempts (<see cref="DuplicateFilter"/>).</item>
+/// <item>An attempt for another term is sent only after an entry of a later term than the last attempt's is committed, and the write's lane
 /// has applied its entries before that one. Terms never decrease along the log, so this node has seen every entry of the earlier term that
 /// could contain the write: it was in none of them.</item>
 /// </list>
-/// <para>No write overtakes a queued one, whose client has not waited: each copy names the last queued write to its database, and the
-/// leader accepts the copy only after that write.</para>
+/// <para>No write overtakes a detached one, whose client has not waited: each attempt names the last detached write to its database, and the
+/// leader accepts the attempt only after that write.</para>
 /// </summary>
 internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, NodeRuntime runtime)
 {
@@ -36,9 +36,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private const long ResendBytes = 1 << 20;
 
     private readonly Lock _lock = new();
-    private readonly WaitingWrites _waiting = new(options.PendingWritesMax, options.PendingBytesMax);
+    private readonly WriteLimits _waiting = new(options.PendingWritesMax, options.PendingBytesMax);
 
-    // In order, so that copies for a new leader are, too.
+    // In order, so that attempts for a new leader are, too.
     private readonly SortedDictionary<long, Pending> _pending = [];
 
     // The lanes that have pending writes.
@@ -59,8 +59,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private readonly List<LaneWrites> _holding = [];
     private long _forwardedBytes;
 
-    // Copies to send, in order.
-    private readonly Queue<(NodeId Leader, ForwardedWrite Copy)> _unsent = new();
+    // Attempts to send, in order.
+    private readonly Queue<(NodeId Leader, ForwardedWrite Attempt)> _unsent = new();
     private bool _isSending;
     private bool _stopped;
 
@@ -105,13 +105,13 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <param name="write">The write; its id is assigned here.</param>
     /// <param name="resultBytesMax">Bytes of memory reserved for result rows. A write that returns more is rolled back and fails with
     /// <see cref="Failure.ResultBytes"/>.</param>
-    /// <param name="isQueued">Whether the client does not wait for the result.</param>
+    /// <param name="isDetached">Whether the client does not wait for the result.</param>
     /// <param name="abandoned">Ends the wait early, so that the write is not sent to another leader.</param>
     public Task<WriteResult> SubmitAsync(
         WriteCommand write,
         Deadline deadline,
         long resultBytesMax = 0,
-        bool isQueued = false,
+        bool isDetached = false,
         CancellationToken abandoned = default
     )
     {
@@ -144,16 +144,16 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 Completion = runtime.NewCompletion<WriteResult>(),
             };
             _pending.Add(command.Id.Sequence, pending);
-            if (isQueued)
+            if (isDetached)
             {
-                lane.Queued.Add(command.Id.Sequence);
+                lane.Detached.Add(command.Id.Sequence);
             }
 
             _waiting.Add(command, bytes);
-            AddCopy(pending);
+            AddAttempt(pending);
         }
 
-        SendCopies();
+        SendAttempts();
         return pending.Completion.Task;
     }
 
@@ -197,7 +197,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     {
         lock (_lock)
         {
-            return Find(id) is { IsQueued: false };
+            return Find(id) is { IsDetached: false };
         }
     }
 
@@ -362,7 +362,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private bool IsSlow(Pending pending) => _backlogs.GetValueOrDefault(pending.Command.Lane).IsSlow;
 
     /// <summary>
-    /// Ends the wait for some writes. They are removed under the same lock that creates copies, so no copy of a write reported as not done
+    /// Ends the wait for some writes. They are removed under the same lock that creates attempts, so no attempt of a write reported as not done
     /// can be sent to a new leader.
     /// </summary>
     private void Expire(Func<Pending, bool, bool> isDue, Func<Failure> notDone)
@@ -413,7 +413,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private void Remove(Pending pending)
     {
         _pending.Remove(pending.Command.Id.Sequence);
-        pending.Lane.Queued.Remove(pending.Command.Id.Sequence);
+        pending.Lane.Detached.Remove(pending.Command.Id.Sequence);
         pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
         _waiting.Remove(pending.Command, pending.Bytes);
         SetForwarded(pending, 0);
@@ -437,7 +437,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     }
 
     /// <summary>
-    /// Whether the first copy for the current term must wait. Many writes and their repetitions would fill the connections to the leader
+    /// Whether the first attempt for the current term must wait. Many writes and their repetitions would fill the connections to the leader
     /// and delay heartbeats; see also <see cref="Sweep"/>. Operations never wait, because they are small and all writes may depend on one
     /// of them. Neither do commits: the writes before one may be waiting for its transaction, which would then time out as idle.
     /// </summary>
@@ -453,7 +453,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             )
         );
 
-    /// <summary>Whether it is certain that none of the copies will be applied later.</summary>
+    /// <summary>Whether it is certain that none of the attempts will be applied later.</summary>
     private bool IsSettled(Pending pending) =>
         pending.SentTerm == Term.Zero
         || (pending.SentTerm < _appliedTerm && !pending.MayBeSkipped && !_behind.Contains(pending.Command.Lane));
@@ -461,14 +461,14 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Whether a write can still be sent to the leader of a term, now or when it is settled.</summary>
     private static bool MayGoTo(Pending pending, Term term) => pending.SentTerm == term || !(pending.MayBeSkipped || pending.IsOvertaken);
 
-    /// <summary>The queued writes before a write in its lane, the last one first. The caller holds the lock.</summary>
-    private IEnumerable<Pending> QueuedBefore(Pending pending) =>
-        pending.Lane.Queued.Count == 0
+    /// <summary>The detached writes before a write in its lane, the last one first. The caller holds the lock.</summary>
+    private IEnumerable<Pending> DetachedBefore(Pending pending) =>
+        pending.Lane.Detached.Count == 0
             ? []
-            : pending.Lane.Queued.GetViewBetween(0, pending.Command.Id.Sequence - 1).Reverse().Select(number => _pending[number]);
+            : pending.Lane.Detached.GetViewBetween(0, pending.Command.Id.Sequence - 1).Reverse().Select(number => _pending[number]);
 
-    /// <summary>The copy to send now, if any. The caller holds the lock.</summary>
-    private (NodeId Leader, ForwardedWrite Copy)? NextCopy(Pending pending)
+    /// <summary>The attempt to send now, if any. The caller holds the lock.</summary>
+    private (NodeId Leader, ForwardedWrite Attempt)? NextAttempt(Pending pending)
     {
         if (
             _leadership is not { Leader: { } leader, Term: var term }
@@ -502,7 +502,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             leader,
             new(term, _oldest, (int)pending.Deadline.Remaining.TotalMilliseconds, pending.ResultBytesMax, pending.Command, pending.Trace)
             {
-                IsQueued = pending.IsQueued,
+                IsDetached = pending.IsDetached,
                 Predecessor = PredecessorOf(pending, term),
             }
         );
@@ -510,52 +510,52 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>Operations and commits follow nothing, because earlier writes may wait for them.</summary>
     private long PredecessorOf(Pending pending, Term term) =>
-        pending.Command.IsPlain ? QueuedBefore(pending).FirstOrDefault(earlier => MayGoTo(earlier, term))?.Command.Id.Sequence ?? 0 : 0;
+        pending.Command.IsPlain ? DetachedBefore(pending).FirstOrDefault(earlier => MayGoTo(earlier, term))?.Command.Id.Sequence ?? 0 : 0;
 
-    /// <summary>Sends a copy of each write that is due and of those that no longer need to wait, the oldest first.</summary>
+    /// <summary>Sends an attempt of each write that is due and of those that no longer need to wait, the oldest first.</summary>
     private void SendAll(Func<Pending, bool> isDue)
     {
         lock (_lock)
         {
             foreach (var pending in _pending.Values.Where(isDue))
             {
-                AddCopy(pending);
+                AddAttempt(pending);
             }
 
             AddHeldBack();
         }
 
-        SendCopies();
+        SendAttempts();
     }
 
-    /// <summary>Adds copies that no longer need to wait, the oldest first. The caller holds the lock.</summary>
+    /// <summary>Adds attempts that no longer need to wait, the oldest first. The caller holds the lock.</summary>
     private void AddHeldBack()
     {
         foreach (var lane in _holding)
         {
             while (lane.HeldBack.Count > 0 && _pending[lane.HeldBack.Min] is var oldest && !MustWait(oldest))
             {
-                AddCopy(oldest);
+                AddAttempt(oldest);
             }
         }
 
         _holding.RemoveAll(lane => lane.HeldBack.Count == 0);
     }
 
-    private void AddCopy(Pending pending)
+    private void AddAttempt(Pending pending)
     {
-        if (NextCopy(pending) is { } copy)
+        if (NextAttempt(pending) is { } attempt)
         {
-            _unsent.Enqueue(copy);
+            _unsent.Enqueue(attempt);
         }
     }
 
-    /// <summary>Sends the copies in order. If another thread is sending, it also sends these.</summary>
-    private void SendCopies()
+    /// <summary>Sends the attempts in order. If another thread is sending, it also sends these.</summary>
+    private void SendAttempts()
     {
         while (true)
         {
-            (NodeId Leader, ForwardedWrite Copy) next;
+            (NodeId Leader, ForwardedWrite Attempt) next;
             lock (_lock)
             {
                 if (_isSending || !_unsent.TryDequeue(out next))
@@ -568,7 +568,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
             try
             {
-                Forward(next.Leader, next.Copy);
+                Forward(next.Leader, next.Attempt);
             }
             finally
             {
@@ -580,7 +580,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
     }
 
-    /// <summary>Completes a write. A response of a leader counts only for the term that the last copy was sent to.</summary>
+    /// <summary>Completes a write. A response of a leader counts only for the term that the last attempt was sent to.</summary>
     private void Complete(WriteId id, Term? verdictOf, WriteResult result)
     {
         Pending? pending;
@@ -602,18 +602,18 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         }
 
         pending.Completion.SetResult(result);
-        SendCopies();
+        SendAttempts();
     }
 
     /// <summary>
-    /// A write is in the log, or may be. If earlier queued writes are not, the leader has rejected them, and its answer is on the way or
+    /// A write is in the log, or may be. If earlier detached writes are not, the leader has rejected them, and its answer is on the way or
     /// lost. Another leader would execute them too late. The caller holds the lock.
     /// </summary>
     private void Overtake(Pending pending)
     {
         if (pending.Command.IsPlain)
         {
-            foreach (var earlier in QueuedBefore(pending))
+            foreach (var earlier in DetachedBefore(pending))
             {
                 earlier.IsOvertaken = true;
             }
@@ -671,8 +671,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     {
         public int Count { get; set; }
 
-        /// <summary>The sequence numbers of the queued ones.</summary>
-        public SortedSet<long> Queued { get; } = [];
+        /// <summary>The sequence numbers of the detached ones.</summary>
+        public SortedSet<long> Detached { get; } = [];
 
         /// <summary>
         /// Those that were not sent to the current leader yet, because too many bytes are in transit, or the lane is slow.
@@ -695,11 +695,11 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         public LaneWrites Lane { get; } = lane;
 
-        public bool IsQueued => Lane.Queued.Contains(Command.Id.Sequence);
+        public bool IsDetached => Lane.Detached.Contains(Command.Id.Sequence);
 
         public long Bytes { get; } = bytes;
 
-        /// <summary>Its bytes if a copy was sent to the current leader; otherwise 0.</summary>
+        /// <summary>Its bytes if an attempt was sent to the current leader; otherwise 0.</summary>
         public long ForwardedBytes { get; set; }
 
         /// <summary>The last entry of its lane that was committed when its time was over; null until then.</summary>
@@ -717,13 +717,13 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
         public required TaskCompletionSource<WriteResult> Completion { get; init; }
 
-        /// <summary>The term that the last copy was addressed to; zero if none was sent.</summary>
+        /// <summary>The term that the last attempt was addressed to; zero if none was sent.</summary>
         public Term SentTerm { get; set; }
 
-        /// <summary>Whether a copy may be in an entry that this node skipped.</summary>
+        /// <summary>Whether an attempt may be in an entry that this node skipped.</summary>
         public bool MayBeSkipped { get; set; }
 
-        /// <summary>Whether it is queued, and a later write to its database is in the log, or may be.</summary>
+        /// <summary>Whether it is detached, and a later write to its database is in the log, or may be.</summary>
         public bool IsOvertaken { get; set; }
 
         public long SentAtMs { get; set; }

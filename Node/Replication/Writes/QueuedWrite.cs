@@ -37,5 +37,5 @@ internal sealed record QueuedWrite(
     public bool RunsAlone { get; init; }
 
     /// <summary>Whether its client does not wait. Then it needs no rows, and later writes must not overtake it.</summary>
-    public bool IsQueued { get; init; }
+    public bool IsDetached { get; init; }
 }

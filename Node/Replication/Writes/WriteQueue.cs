@@ -30,7 +30,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     private readonly Dictionary<string, RunningBatch> _running = [];
     private readonly DuplicateFilter _duplicates = new();
     private readonly EarlyWrites _early = new(time);
-    private readonly WaitingWrites _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
+    private readonly WriteLimits _waiting = new(2L * options.PendingWritesMax, 2 * options.PendingBytesMax);
     private Term? _term;
 
     /// <summary>The number of waiting writes, and their approximate bytes.</summary>
@@ -127,7 +127,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     {
         var id = write.Command.Id;
         long? predecessor = write.Command.IsPlain ? write.Predecessor : null;
-        var arrival = _duplicates.Arrive(id, write.OldestPending, out verdict, predecessor, write.IsQueued, write.Command.Lane);
+        var arrival = _duplicates.Arrive(id, write.OldestPending, out verdict, predecessor, write.IsDetached, write.Command.Lane);
         if (arrival != DuplicateFilter.Arrival.New)
         {
             return arrival != DuplicateFilter.Arrival.Early;
@@ -156,7 +156,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                     write.Trace
                 )
                 {
-                    IsQueued = write.IsQueued,
+                    IsDetached = write.IsDetached,
                     ArrivedAt = time.GetTimestamp(),
                 }
             );

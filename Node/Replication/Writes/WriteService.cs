@@ -17,7 +17,7 @@ internal sealed class WriteService(
     long resultBytesMax,
     PendingWrites pending,
     RaftLoop raft,
-    WriteLoop writes,
+    WriteWorkers writes,
     ReadBarrier barrier,
     ReplicaPosition position,
     NodeAvailability availability,
@@ -45,7 +45,7 @@ internal sealed class WriteService(
         CancellationToken cancellationToken
     ) =>
         // Without its client, a long write is not begun again after a change of the leader. So an operator can end it.
-        ReplicateAsync(write, timeout, memory, isQueued: false, timeout > requestTimeout ? cancellationToken : default, cancellationToken);
+        ReplicateAsync(write, timeout, memory, isDetached: false, timeout > requestTimeout ? cancellationToken : default, cancellationToken);
 
     /// <summary>Like <see cref="WriteAsync"/>, but always returns what is known about the write.</summary>
     /// <param name="abandoned">Ends the wait early, so that the write is not sent to another leader.</param>
@@ -54,7 +54,7 @@ internal sealed class WriteService(
         TimeSpan timeout,
         MemoryReservation? memory,
         CancellationToken abandoned
-    ) => ReplicateAsync(write, timeout, memory, isQueued: false, abandoned, CancellationToken.None);
+    ) => ReplicateAsync(write, timeout, memory, isDetached: false, abandoned, CancellationToken.None);
 
     /// <summary>
     /// Replicates a write whose client does not wait. Writes to the same database that begin after this call are not executed before it.
@@ -65,7 +65,7 @@ internal sealed class WriteService(
     public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout)
     {
         // The client may never request the result.
-        var result = ReplicateAsync(write, timeout, memory: null, isQueued: true, CancellationToken.None, CancellationToken.None);
+        var result = ReplicateAsync(write, timeout, memory: null, isDetached: true, CancellationToken.None, CancellationToken.None);
         _ = result.LogFailureAsync(logger, "A queued write");
         return result;
     }
@@ -74,16 +74,16 @@ internal sealed class WriteService(
         WriteCommand write,
         TimeSpan timeout,
         MemoryReservation? memory,
-        bool isQueued,
+        bool isDetached,
         CancellationToken abandoned,
         CancellationToken cancellationToken
     )
     {
         var (started, deadline) = (time.GetTimestamp(), time.DeadlineAfter(timeout));
 
-        // A queued write must not wait, or later ones could overtake it.
+        // A detached write must not wait, or later ones could overtake it.
         if (
-            (isQueued ? availability.Refusal(write.Lane) : await barrier.AdmitAsync(write.Lane, deadline, cancellationToken)) is { } refusal
+            (isDetached ? availability.Refusal(write.Lane) : await barrier.AdmitAsync(write.Lane, deadline, cancellationToken)) is { } refusal
         )
         {
             return new WriteResult.NotDone(refusal);
@@ -94,7 +94,7 @@ internal sealed class WriteService(
         span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
         var result = await (
             memory is null
-                ? pending.SubmitAsync(write, deadline, resultBytesMax, isQueued, abandoned).WaitAsync(cancellationToken)
+                ? pending.SubmitAsync(write, deadline, resultBytesMax, isDetached, abandoned).WaitAsync(cancellationToken)
                 : SubmitAsync(write, deadline, memory, abandoned, cancellationToken)
         );
         if (result is WriteResult.Done { Index: var index } && index > position.AcknowledgedOf(write.Lane))
@@ -181,7 +181,7 @@ internal sealed class WriteService(
         while (true)
         {
             var result = await pending
-                .SubmitAsync(write, deadline, Math.Min(setApart, resultBytesMax), isQueued: false, abandoned)
+                .SubmitAsync(write, deadline, Math.Min(setApart, resultBytesMax), isDetached: false, abandoned)
                 .WaitAsync(cancellationToken);
             if (result is not WriteResult.NotDone { Failure.ResultBytes: { } needed })
             {

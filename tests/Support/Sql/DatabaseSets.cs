@@ -121,7 +121,7 @@ internal static class DatabaseSets
     }
 
     /// <summary>A readable snapshot of some or all files, at their last entry unless another is given.</summary>
-    public static ContentSnapshot PinNow(this DatabaseSet set, string[]? names = null, long? index = null)
+    public static PinnedDatabases PinNow(this DatabaseSet set, string[]? names = null, long? index = null)
     {
         var snapshot = set.Pin(index ?? set.FindLastIndex(), name => names?.Contains(name) != false)!;
         snapshot.Complete();

@@ -172,9 +172,9 @@ public sealed partial class LayeringTests
         [("Node/Replication/Snapshots", "Integrity")] = "an installed snapshot ends a repair (DatabaseQuarantine)",
         [("Node/Replication/Consensus", "Members")] = "LeaderPreference compares the members' reports",
         [("Node/Replication/Consensus", "Integrity")] = "LeaderPreference prefers nodes with trusted content",
-        [("Node/Replication/Integrity", "Writes")] = "a repair replaces the databases of the write loop, and a comparison is a write",
+        [("Node/Replication/Integrity", "Writes")] = "a repair replaces the databases of the write workers, and a comparison is a write",
         [("Node/Replication/Writes", "Reads")] = "a node catches up before it names the master (ReadBarrier)",
-        [("Node/Replication/Writes", "Transactions")] = "the write loop executes interactive transactions in their lanes",
+        [("Node/Replication/Writes", "Transactions")] = "the write workers execute interactive transactions in their lanes",
     };
 
     /// <summary>The files that call <c>CountedFile.Write</c>, or open a database with a <c>CountedVfs</c>.</summary>

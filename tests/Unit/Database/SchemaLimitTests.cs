@@ -152,7 +152,7 @@ public sealed class SchemaLimitTests : IDisposable
 
     private DatabaseDigest Digest()
     {
-        using var content = DatabaseSnapshot.Open("main", _db.Path, _db.Writer.AppliedIndex);
+        using var content = PinnedDatabase.Open("main", _db.Path, _db.Writer.AppliedIndex);
         return content.Digest();
     }
 }

@@ -11,7 +11,7 @@ public sealed class StatementsOnEntryTests : IDisposable
     private static readonly WriteRights _rights = new(MayChangeSchema: true);
 
     private readonly TestDatabase _database = new() { ChangesBytesMax = 1 << 20 };
-    private readonly InteractiveTransaction _transaction = new(new(Guid.NewGuid(), StartMs, 1), withoutForeignKeys: false)
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid(), StartMs, 1), withoutForeignKeys: false)
     {
         IsConcurrent = true,
     };

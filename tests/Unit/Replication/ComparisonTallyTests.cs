@@ -32,10 +32,10 @@ public sealed class ComparisonTallyTests
                     .Select(id =>
                         judge.Verdicts[id.Value].Health switch
                         {
-                            NodeHealth.Healthy => 'H',
-                            NodeHealth.Differs => 'D',
-                            NodeHealth.Damaged => 'X',
-                            NodeHealth.Silent => 'S',
+                            ComparisonVerdict.Healthy => 'H',
+                            ComparisonVerdict.Differs => 'D',
+                            ComparisonVerdict.Damaged => 'X',
+                            ComparisonVerdict.Silent => 'S',
                             _ => 'U',
                         }
                     )
@@ -71,7 +71,7 @@ public sealed class ComparisonTallyTests
             .With(new(new(4), IsVoter: false, LogId: 0, Address: ""));
         var judge = Judge("aabbb", members);
         judge.Healthy.Should().Equal([new NodeId(0), new NodeId(1)]);
-        judge.Verdicts[3].Health.Should().Be(NodeHealth.Differs);
+        judge.Verdicts[3].Health.Should().Be(ComparisonVerdict.Differs);
     }
 
     [Fact]

@@ -26,15 +26,15 @@ public sealed class DivergenceResolverTests : IDisposable
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-votes-");
     private readonly CopyRecords _copies;
     private readonly LocalReplayResults _own;
-    private readonly List<(NodeId To, ReplayVote Opinion)> _sent = [];
+    private readonly List<(NodeId To, ReplayVote Vote)> _sent = [];
     private readonly HealthMonitor _health = new(NodeRuntime.Machine);
-    private readonly DivergenceResolver _opinions;
+    private readonly DivergenceResolver _resolver;
 
     public DivergenceResolverTests()
     {
         _own = new(_applied, _health, _copies = new(new(_folder.FullName, new(0)), logId: 100, NodeRuntime.Machine));
         _own.Begin(new(5), []);
-        _opinions = new(
+        _resolver = new(
             new(0),
             _own,
             () => _members,
@@ -65,12 +65,12 @@ public sealed class DivergenceResolverTests : IDisposable
     public void Questions_are_answered_only_for_entries_that_the_node_has_applied(long index, long applied, ulong? expected)
     {
         _applied.Dispatch(new(applied));
-        _opinions.Receive(_learner, Vote(_learner, new(index), Other, isQuestion: true), 0);
+        _resolver.Receive(_learner, Vote(_learner, new(index), Other, isQuestion: true), 0);
         _sent
             .Should()
             .Equal(
-                expected is { } opinion
-                    ? [.. ((NodeId[])[_one, _two, _learner]).Select(p => (p, Vote(new(0), new(index), opinion, isQuestion: false)))]
+                expected is { } vote
+                    ? [.. ((NodeId[])[_one, _two, _learner]).Select(p => (p, Vote(new(0), new(index), vote, isQuestion: false)))]
                     : Array.Empty<(NodeId, ReplayVote)>()
             );
     }
@@ -79,7 +79,7 @@ public sealed class DivergenceResolverTests : IDisposable
     public void Answers_receive_no_response()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 0);
+        _resolver.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 0);
         _sent.Should().BeEmpty();
     }
 
@@ -101,8 +101,8 @@ public sealed class DivergenceResolverTests : IDisposable
         _applied.Dispatch(new(12));
         EffectOf(10).Should().Be(Other, "this node knows the decision");
         EffectOf(9).Should().BeNull("it came with the copy");
-        _own.At("other", new(9)).Should().Be(new ReplayOpinion(Recorded, Origin: 100));
-        _own.At(Main, new(11)).Should().Be(new ReplayOpinion(Recorded, Origin: 101));
+        _own.At("other", new(9)).Should().Be(new EffectVote(Recorded, Origin: 100));
+        _own.At(Main, new(11)).Should().Be(new EffectVote(Recorded, Origin: 101));
 
         ulong? EffectOf(long index) => _own.At(Main, new(index))?.Effect;
     }
@@ -111,17 +111,17 @@ public sealed class DivergenceResolverTests : IDisposable
     public void A_diverging_node_requests_votes_until_there_is_a_majority()
     {
         OnDivergence();
-        _opinions.Sweep(0).Should().ContainSingle().Which.Majority.Should().BeNull();
-        _sent.Should().HaveCount(3).And.OnlyContain(s => s.Opinion == Vote(new(0), _entry, Other, isQuestion: true));
-        _opinions.Sweep(100);
+        _resolver.Sweep(0).Should().ContainSingle().Which.Majority.Should().BeNull();
+        _sent.Should().HaveCount(3).And.OnlyContain(s => s.Vote == Vote(new(0), _entry, Other, isQuestion: true));
+        _resolver.Sweep(100);
         _sent.Should().HaveCount(3, "not at every sweep");
-        _opinions.Sweep(500);
+        _resolver.Sweep(500);
         _sent.Should().HaveCount(6);
 
-        _opinions.Receive(_learner, Vote(_learner, _entry, Other, isQuestion: false), 600);
-        _opinions.Sweep(600).Single().Majority.Should().BeNull("a learner does not count");
-        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 700);
-        _opinions.Sweep(700).Single().Majority.Should().Be(Other);
+        _resolver.Receive(_learner, Vote(_learner, _entry, Other, isQuestion: false), 600);
+        _resolver.Sweep(600).Single().Majority.Should().BeNull("a learner does not count");
+        _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 700);
+        _resolver.Sweep(700).Single().Majority.Should().Be(Other);
         _health.Of(Main).IsDisputed.Should().BeFalse("nothing applied is in doubt");
     }
 
@@ -129,47 +129,47 @@ public sealed class DivergenceResolverTests : IDisposable
     public void Only_the_latest_vote_of_each_voter_counts_until_it_expires()
     {
         OnDivergence();
-        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 0);
-        _opinions.Receive(_one, Vote(_one, _entry, Other + 1, isQuestion: false), 10);
-        _opinions.Receive(_two, Vote(_two, _entry, Recorded, isQuestion: false), 6000);
-        _opinions.Sweep(6000).Single().Majority.Should().BeNull();
-        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 6100);
-        _opinions.Sweep(6100).Single().Majority.Should().Be(Recorded);
+        _resolver.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 0);
+        _resolver.Receive(_one, Vote(_one, _entry, Other + 1, isQuestion: false), 10);
+        _resolver.Receive(_two, Vote(_two, _entry, Recorded, isQuestion: false), 6000);
+        _resolver.Sweep(6000).Single().Majority.Should().BeNull();
+        _resolver.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 6100);
+        _resolver.Sweep(6100).Single().Majority.Should().Be(Recorded);
     }
 
     [Fact]
     public async Task A_disputed_node_requests_votes_until_a_majority_agrees_with_it()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
+        _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
         _health.Of(Main).IsDisputed.Should().BeTrue();
         _sent.Clear();
         Positions(50).Should().Equal((_entry, Recorded, null));
-        _sent.Should().OnlyContain(s => s.Opinion == Vote(new(0), _entry, Recorded, isQuestion: true)).And.HaveCount(3);
+        _sent.Should().OnlyContain(s => s.Vote == Vote(new(0), _entry, Recorded, isQuestion: true)).And.HaveCount(3);
 
         var waiting = _health.WaitForAsync(() => !_health.Of(Main).IsDisputed, default);
         waiting.IsCompleted.Should().BeFalse();
-        _opinions.Receive(_two, Vote(_two, _entry, Recorded, isQuestion: false), 100);
+        _resolver.Receive(_two, Vote(_two, _entry, Recorded, isQuestion: false), 100);
         _health.Of(Main).IsDisputed.Should().BeFalse();
         await waiting;
-        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 7000);
+        _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 7000);
         _health.Of(Main).IsDisputed.Should().BeFalse("the decision stays, even if voters stop responding");
-        _opinions.Sweep(7000).Should().BeEmpty();
+        _resolver.Sweep(7000).Should().BeEmpty();
     }
 
     [Fact]
     public void Disputes_end_when_the_other_node_agrees_or_becomes_silent()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
-        _opinions.Sweep(4900);
+        _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
+        _resolver.Sweep(4900);
         _health.Of(Main).IsDisputed.Should().BeTrue();
-        _opinions.Sweep(5100).Should().BeEmpty();
+        _resolver.Sweep(5100).Should().BeEmpty();
         _health.Of(Main).IsDisputed.Should().BeFalse();
 
-        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 6000);
+        _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 6000);
         _health.Of(Main).IsDisputed.Should().BeTrue();
-        _opinions.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 6100);
+        _resolver.Receive(_one, Vote(_one, _entry, Recorded, isQuestion: false), 6100);
         _health.Of(Main).IsDisputed.Should().BeFalse();
     }
 
@@ -177,7 +177,7 @@ public sealed class DivergenceResolverTests : IDisposable
     public void One_node_that_remembers_a_decision_is_enough()
     {
         OnDivergence();
-        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: false) with { Origin = 100, IsDecided = true }, 0);
+        _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: false) with { Origin = 100, IsDecided = true }, 0);
         Positions(50).Should().Equal((_entry, Other, Other));
     }
 
@@ -185,26 +185,26 @@ public sealed class DivergenceResolverTests : IDisposable
     public void Learners_cannot_start_disputes()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_learner, Vote(_learner, _entry, Other, isQuestion: true), 0);
+        _resolver.Receive(_learner, Vote(_learner, _entry, Other, isQuestion: true), 0);
         _health.Of(Main).IsDisputed.Should().BeFalse();
-        _opinions.Sweep(50).Should().BeEmpty();
+        _resolver.Sweep(50).Should().BeEmpty();
     }
 
     [Fact]
     public void An_overruled_node_remains_disputed()
     {
         _applied.Dispatch(new(20));
-        _opinions.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
-        _opinions.Receive(_two, Vote(_two, _entry, Other, isQuestion: true), 0);
+        _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 0);
+        _resolver.Receive(_two, Vote(_two, _entry, Other, isQuestion: true), 0);
         Positions(50).Should().Equal((_entry, Recorded, Other));
         _health.Of(Main).IsDisputed.Should().BeTrue();
         _health.Update(Main, file => file.MustBeReplaced("", DateTimeOffset.UnixEpoch));
-        _opinions.Sweep(100).Should().BeEmpty();
+        _resolver.Sweep(100).Should().BeEmpty();
         _health.Of(Main).IsDisputed.Should().BeFalse();
     }
 
     private IEnumerable<(LogIndex Index, ulong Own, ulong? Majority)> Positions(long nowMs) =>
-        _opinions.Sweep(nowMs).Select(q => (q.Index, q.Own, q.Majority));
+        _resolver.Sweep(nowMs).Select(q => (q.Index, q.Own, q.Majority));
 
     private static Divergence Divergence => new(_entry, Other, "", DateTimeOffset.UnixEpoch, IsOfCommit: false, Main);
 

@@ -31,9 +31,9 @@ public sealed class ReplayVoteTallyTests
     [InlineData("rx-rr", 3, null)]
     [InlineData("rxxxxx", 6, 'x')]
     [InlineData("rrrxxx", 6, null)]
-    public void The_majority_of_voters_determines_the_correct_result(string opinions, int voters, char? majority)
+    public void The_majority_of_voters_determines_the_correct_result(string votes, int voters, char? majority)
     {
-        Judge(opinions, voters).Majority.Should().Be(majority is { } c ? Opinion(c) : null);
+        Judge(votes, voters).Majority.Should().Be(majority is { } c ? Vote(c) : null);
     }
 
     [Theory]
@@ -43,8 +43,8 @@ public sealed class ReplayVoteTallyTests
     [InlineData("rrx", "011", 'r')]
     [InlineData("rrrxx", "00234", null)]
     [InlineData("rrrrx", "00234", 'r')]
-    public void A_copy_and_its_origin_are_one_witness(string opinions, string origins, char? majority) =>
-        Judge(opinions, opinions.Length, origins).Majority.Should().Be(majority is { } c ? Opinion(c) : null);
+    public void A_copy_and_its_origin_are_one_witness(string votes, string origins, char? majority) =>
+        Judge(votes, votes.Length, origins).Majority.Should().Be(majority is { } c ? Vote(c) : null);
 
     [Fact]
     public void The_description_lists_the_votes_and_the_missing_nodes()
@@ -60,17 +60,17 @@ public sealed class ReplayVoteTallyTests
                     + "nodes 2 and 4 have not reported"
             );
         judge.Opponents(Recorded).Should().Equal(new NodeId(1), new NodeId(3));
-        judge.Opponents(Opinion('x')).Should().Equal([new NodeId(0), new NodeId(5)], "members that do not vote may hold it as well");
+        judge.Opponents(Vote('x')).Should().Equal([new NodeId(0), new NodeId(5)], "members that do not vote may hold it as well");
     }
 
-    private static ReplayVoteTally Judge(string opinions, int voters, string origins = "012345") =>
+    private static ReplayVoteTally Judge(string votes, int voters, string origins = "012345") =>
         new(
-            new(Enumerable.Range(0, opinions.Length).Select(n => new Member(new(n), n < voters, LogId: 1, Address: ""))),
-            opinions
+            new(Enumerable.Range(0, votes.Length).Select(n => new Member(new(n), n < voters, LogId: 1, Address: ""))),
+            votes
                 .Select((c, n) => (c, n))
                 .Where(o => o.c != '-')
-                .ToDictionary(o => new NodeId(o.n), o => new ReplayOpinion(Opinion(o.c), origins[o.n]))
+                .ToDictionary(o => new NodeId(o.n), o => new EffectVote(Vote(o.c), origins[o.n]))
         );
 
-    private static ulong Opinion(char c) => c == 'r' ? Recorded : c;
+    private static ulong Vote(char c) => c == 'r' ? Recorded : c;
 }

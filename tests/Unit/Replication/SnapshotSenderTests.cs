@@ -35,7 +35,7 @@ public sealed class SnapshotSenderTests : IDisposable
         Write("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) INSERT INTO t SELECT randomblob(3000) FROM n");
         _sender = new(
             _databases,
-            (name, _) => Task.FromResult<ContentSnapshot?>(_databases.PinNow([name])),
+            (name, _) => Task.FromResult<PinnedDatabases?>(_databases.PinNow([name])),
             _ => _origin,
             (_, reason) => _problems.Enqueue(reason),
             index => index >= _logBase ? new(2) : throw new ArgumentOutOfRangeException(nameof(index)),
@@ -99,7 +99,7 @@ public sealed class SnapshotSenderTests : IDisposable
             PlainSqlite.Run(connection, "CREATE TABLE _distdb_state AS SELECT 1 AS applied_index, randomblob(1000000) AS filler");
         }
 
-        using var snapshot = DatabaseSnapshot.Open("odd", path, index: 1);
+        using var snapshot = PinnedDatabase.Open("odd", path, index: 1);
         snapshot.CopyTo(copy);
         var file = new byte[snapshot.BeginPages(pieceBytes: 10_000)];
         for (var isLast = false; !isLast; )

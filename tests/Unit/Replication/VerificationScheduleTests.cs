@@ -22,10 +22,10 @@ public sealed class VerificationScheduleTests
         _schedule.TakeRequest(100, new(6)).Should().BeNull();
         _schedule.TakeRequest(1000, new(7)).Should().Be(new VerificationRequest(new(5)));
 
-        _schedule.OnVerified(Result(first: 4, NodeHealth.Healthy), isOfContent: false, _ => true, 1100);
+        _schedule.OnVerified(Result(first: 4, ComparisonVerdict.Healthy), isOfContent: false, _ => true, 1100);
         _schedule.IsConfirmed("main").Should().BeFalse("that verification began before the start");
 
-        _schedule.OnVerified(Result(first: 8, NodeHealth.Healthy), isOfContent: true, _ => true, 1200);
+        _schedule.OnVerified(Result(first: 8, ComparisonVerdict.Healthy), isOfContent: true, _ => true, 1200);
         _schedule.IsConfirmed("main").Should().BeTrue();
         _schedule.TakeRequest(HourMs, new(9)).Should().BeNull();
     }
@@ -39,7 +39,7 @@ public sealed class VerificationScheduleTests
             if (_schedule.TakeRequest(nowMs, new(nowMs)) is not null)
             {
                 askedAt.Add(nowMs);
-                _schedule.OnVerified(Result(first: nowMs + 1, NodeHealth.Silent), isOfContent: true, _ => true, nowMs);
+                _schedule.OnVerified(Result(first: nowMs + 1, ComparisonVerdict.Silent), isOfContent: true, _ => true, nowMs);
             }
         }
 
@@ -50,7 +50,7 @@ public sealed class VerificationScheduleTests
     public void Without_a_majority_it_does_not_ask_again()
     {
         _schedule.TakeRequest(0, new(5));
-        _schedule.OnVerified(Result(first: 6, NodeHealth.Undecided), isOfContent: true, _ => true, 0);
+        _schedule.OnVerified(Result(first: 6, ComparisonVerdict.Undecided), isOfContent: true, _ => true, 0);
         _schedule.TakeRequest(60_000, new(6)).Should().BeNull();
     }
 
@@ -61,7 +61,7 @@ public sealed class VerificationScheduleTests
         _schedule.TakeRegular(HourMs).Should().BeTrue();
         _schedule.TakeRegular(HourMs + 1).Should().BeFalse();
 
-        var result = Result(first: 20, NodeHealth.Healthy) with { Scope = VerificationScope.Changed };
+        var result = Result(first: 20, ComparisonVerdict.Healthy) with { Scope = VerificationScope.Changed };
         _schedule.OnVerified(result, isOfContent: true, _ => true, HourMs);
         (_schedule.ComparedUpTo, _schedule.IsConfirmed("main")).Should().Be((19L, false));
     }
@@ -69,29 +69,29 @@ public sealed class VerificationScheduleTests
     [Fact]
     public void Only_the_databases_that_differed_are_compared_again_until_all_are_equal()
     {
-        var undecided = Result(first: 20, NodeHealth.Undecided) with { Outcome = VerificationOutcome.NoMajority };
-        undecided = undecided with { Nodes = [.. undecided.Nodes, new(new(2), NodeHealth.Undecided, null, null)] };
+        var undecided = Result(first: 20, ComparisonVerdict.Undecided) with { Outcome = VerificationOutcome.NoMajority };
+        undecided = undecided with { Nodes = [.. undecided.Nodes, new(new(2), ComparisonVerdict.Undecided, null, null)] };
 
         _schedule.OnCompared("a", undecided, isOfContent: true);
         _schedule.OnVerified(undecided, isOfContent: true, _ => true, 0);
         _schedule.ComparedUpTo.Should().Be(19);
         _schedule.Differing.Should().Equal("a");
 
-        _schedule.OnVerified(Result(first: 30, NodeHealth.Healthy), isOfContent: true, _ => true, 0);
+        _schedule.OnVerified(Result(first: 30, ComparisonVerdict.Healthy), isOfContent: true, _ => true, 0);
         _schedule.Differing.Should().BeEmpty();
     }
 
     [Fact]
     public void A_repaired_database_is_examined_before_anything_confirms_it()
     {
-        _schedule.OnCompared("a", Result(first: 5, NodeHealth.Damaged), isOfContent: true);
+        _schedule.OnCompared("a", Result(first: 5, ComparisonVerdict.Damaged), isOfContent: true);
         _schedule.Demand(0);
-        _schedule.OnCompared("a", Result(first: 6, NodeHealth.Healthy), isOfContent: true);
-        _schedule.OnVerified(Result(first: 6, NodeHealth.Healthy), isOfContent: true, _ => true, 0).Should().BeFalse();
+        _schedule.OnCompared("a", Result(first: 6, ComparisonVerdict.Healthy), isOfContent: true);
+        _schedule.OnVerified(Result(first: 6, ComparisonVerdict.Healthy), isOfContent: true, _ => true, 0).Should().BeFalse();
         (_schedule.IsConfirmed("a"), _schedule.TakeRequest(HourMs, new(7))).Should().Be((false, null));
 
         _schedule.TakeSuspect(0).Should().Be("a");
-        _schedule.OnCompared("a", Result(first: 8, NodeHealth.Healthy) with { ChecksIndexes = true }, isOfContent: true);
+        _schedule.OnCompared("a", Result(first: 8, ComparisonVerdict.Healthy) with { ChecksIndexes = true }, isOfContent: true);
         _schedule.Examined(0);
 
         (_schedule.IsConfirmed("a"), _schedule.IsConfirmed("main")).Should().Be((true, false));
@@ -123,7 +123,7 @@ public sealed class VerificationScheduleTests
             string[] due = [.. names.Where(_schedule.FindScrubbed(now))];
             due.Length.Should().BeLessThan(40);
             scrubbed.AddRange(due);
-            var result = Result(hour, NodeHealth.Healthy) with { Scope = VerificationScope.Changed, At = now };
+            var result = Result(hour, ComparisonVerdict.Healthy) with { Scope = VerificationScope.Changed, At = now };
             _schedule.OnVerified(result, isOfContent: true, _ => true, hour * HourMs);
         }
 
@@ -152,7 +152,7 @@ public sealed class VerificationScheduleTests
         (plan with { Databases = [] }).Split(_ => 0).Should().ContainSingle().Which.Databases.Should().BeEmpty();
     }
 
-    private static VerificationResult Result(long first, NodeHealth health) =>
+    private static VerificationResult Result(long first, ComparisonVerdict health) =>
         new(new(first), _start, TimeSpan.Zero, Repairs: true, VerificationOutcome.Equal, [new(_self, health, null, null)], [])
         {
             Scope = VerificationScope.All,

@@ -73,7 +73,7 @@ public sealed class WriteQueueTests
     public void A_queued_write_that_its_node_has_given_up_does_not_follow_later_ones()
     {
         var queue = Create(new());
-        var (ordinary, queued, later) = (Write(1), Write(1) with { IsQueued = true }, Write(1));
+        var (ordinary, queued, later) = (Write(1), Write(1) with { IsDetached = true }, Write(1));
         queue.Enqueue(later);
 
         queue.Enqueue(queued);
@@ -86,7 +86,7 @@ public sealed class WriteQueueTests
     public void The_order_of_queued_writes_does_not_depend_on_other_databases()
     {
         var queue = Create(new());
-        var (queued, early, other) = (Write(1) with { IsQueued = true }, Write(1) with { Predecessor = 1 }, Write(1, "other"));
+        var (queued, early, other) = (Write(1) with { IsDetached = true }, Write(1) with { Predecessor = 1 }, Write(1, "other"));
         queue.Enqueue(early);
         queue.Enqueue(other);
         Take(queue, "other").Should().Equal(3);

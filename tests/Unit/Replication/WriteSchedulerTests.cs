@@ -185,7 +185,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     public void A_queued_write_that_failed_in_an_abandoned_batch_does_not_follow_a_later_one()
     {
         Lead(_self);
-        _ = Submit(isQueued: true);
+        _ = Submit(isDetached: true);
         _ = Submit();
         Next();
         var (batch, writes) = (new ExecutedBatch(new("a"), _term, 0), _queue.Take("a", null, _term));
@@ -586,11 +586,11 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         _pending.LeadershipChanged(leadership);
     }
 
-    private Task<WriteResult> Submit(string database = "a", bool isQueued = false, Operation? operation = null) =>
+    private Task<WriteResult> Submit(string database = "a", bool isDetached = false, Operation? operation = null) =>
         _pending.SubmitAsync(
             new() { Database = database, Operation = operation },
             _time.DeadlineAfter(TimeSpan.FromHours(1)),
-            isQueued: isQueued
+            isDetached: isDetached
         );
 
     private Entry Append(EntryScope? scope, Term? term = null, LogIndex? index = null)

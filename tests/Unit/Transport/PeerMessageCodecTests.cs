@@ -181,7 +181,7 @@ public sealed class PeerMessageCodecTests
                     : new(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded, isRemote: true)
             )
             {
-                IsQueued = Bool(),
+                IsDetached = Bool(),
                 Predecessor = random.Long(),
             },
             11 => new WriteRefused(

@@ -32,7 +32,7 @@ public sealed partial class DatabaseSetTests
     [Fact]
     public void Copies_have_the_state_at_their_entry_although_all_databases_change_meanwhile()
     {
-        var names = CreateMany(ContentSnapshot.OpenMax + 10);
+        var names = CreateMany(PinnedDatabases.OpenMax + 10);
         var wanted = Digests();
         using var copy = new DatabaseSet(Directory.CreateDirectory(_set.Folder + "-copy").FullName, new());
         using var pin = _set.PinNow();

@@ -49,7 +49,7 @@ public sealed class RandomSchemaTests(ITestOutputHelper output)
 
     private static DatabaseDigest Digest(TestDatabase database)
     {
-        using var content = DatabaseSnapshot.Open("main", database.Path, database.Writer.AppliedIndex);
+        using var content = PinnedDatabase.Open("main", database.Path, database.Writer.AppliedIndex);
         return content.Digest();
     }
 }

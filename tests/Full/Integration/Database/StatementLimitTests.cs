@@ -77,7 +77,7 @@ public sealed class StatementLimitTests : IDisposable
         succeeded.Should().BeInRange(1, outcomes.Count - 1);
         outcomes.OfType<WriteOutcome.Failed>().Should().OnlyContain(o => o.Failure.Code == FailureCode.TooLarge);
         _db.Value("SELECT count(*) FROM f('y')").Integer.Should().Be(succeeded);
-        DatabaseSnapshot.IsDamaged(_db.Path, _small, Timeout.InfiniteTimeSpan, new()).Should().BeFalse();
+        PinnedDatabase.IsDamaged(_db.Path, _small, Timeout.InfiniteTimeSpan, new()).Should().BeFalse();
     }
 
     [Fact]
@@ -107,7 +107,7 @@ public sealed class StatementLimitTests : IDisposable
     public void Generated_column_that_exceeds_a_limit_does_not_stop_a_verification()
     {
         _db.Do("ALTER TABLE t ADD COLUMN g TEXT AS (zeroblob(200000000 + a))");
-        using var snapshot = DatabaseSnapshot.Open("main", _db.Path, index: null);
+        using var snapshot = PinnedDatabase.Open("main", _db.Path, index: null);
         snapshot.Digest().Should().BeEquivalentTo(new { Damage = (string?)null, IsCheckIncomplete = true });
     }
 
@@ -120,7 +120,7 @@ public sealed class StatementLimitTests : IDisposable
             $"INSERT INTO slow {Numbers(20_000)}",
             "ALTER TABLE slow ADD COLUMN g TEXT AS (length(hex(zeroblob(10000000 + a))))"
         );
-        using var snapshot = DatabaseSnapshot.Open("main", _db.Path, index: null, new() { BusyTimeout = TimeSpan.Zero });
+        using var snapshot = PinnedDatabase.Open("main", _db.Path, index: null, new() { BusyTimeout = TimeSpan.Zero });
         var digest = snapshot.Digest();
         digest.Should().BeEquivalentTo(new { Damage = (string?)null, IsCheckIncomplete = true });
         digest.Tables.Should().Contain(t => t.Name == "slow" && t.RowCount == 20_000);

@@ -130,7 +130,7 @@ public sealed class QueuedWriteTests(ApiCluster api)
     [Fact]
     public void Results_of_a_busy_database_do_not_displace_those_of_another()
     {
-        var writes = new QueuedWrites(TimeProvider.System, resultsMax: 4);
+        var writes = new DetachedWrites(TimeProvider.System, resultsMax: 4);
         Add("quiet", "0");
         foreach (var id in Enumerable.Range(0, 10))
         {

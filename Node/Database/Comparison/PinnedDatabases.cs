@@ -11,12 +11,12 @@ namespace DistDb.Node.Database.Comparison;
 /// </summary>
 /// <param name="includes">Selects the databases.</param>
 /// <param name="disposed">Called when the snapshot is disposed.</param>
-internal sealed class ContentSnapshot(
+internal sealed class PinnedDatabases(
     long index,
     Func<string, bool> includes,
     DatabaseCache databases,
     DatabaseList list,
-    Action<ContentSnapshot> disposed
+    Action<PinnedDatabases> disposed
 ) : IDisposable
 {
     /// <summary>If lanes have had to open this many databases during a copy, they copy the next small ones themselves.</summary>
@@ -90,14 +90,14 @@ internal sealed class ContentSnapshot(
 
     /// <summary>One of the databases. It stays open until <see cref="Release"/> or <see cref="Dispose"/>.</summary>
     /// <param name="name">One of <see cref="Names"/> that was not released.</param>
-    /// <inheritdoc cref="DatabaseSnapshot.Open" path="/exception"/>
-    public DatabaseSnapshot Open(string name)
+    /// <inheritdoc cref="PinnedDatabase.Open" path="/exception"/>
+    public PinnedDatabase Open(string name)
     {
         using (_runtime.Enter(_lock))
         {
             if (_isDisposed)
             {
-                throw DatabaseSnapshot.Closed(name);
+                throw PinnedDatabase.Closed(name);
             }
 
             _failures.GetValueOrDefault(name)?.Throw();
@@ -145,7 +145,7 @@ internal sealed class ContentSnapshot(
     /// <summary>Copies and releases all databases.</summary>
     /// <param name="pathOf">Returns the file to create for a database.</param>
     /// <param name="cancellationToken">Cancels between two databases.</param>
-    /// <inheritdoc cref="DatabaseSnapshot.Open" path="/exception"/>
+    /// <inheritdoc cref="PinnedDatabase.Open" path="/exception"/>
     public void CopyTo(Func<string, string> pathOf, CancellationToken cancellationToken = default)
     {
         using (_runtime.Enter(_lock))
@@ -213,7 +213,7 @@ internal sealed class ContentSnapshot(
         {
             if (_open.Remove(name, out database))
             {
-                _failures[name] = ExceptionDispatchInfo.Capture(DatabaseSnapshot.Closed(name));
+                _failures[name] = ExceptionDispatchInfo.Capture(PinnedDatabase.Closed(name));
             }
         }
 
@@ -255,7 +255,7 @@ internal sealed class ContentSnapshot(
 
     /// <summary>The next database to copy, or null. Open ones are first, because they hold file handles and write-ahead logs.</summary>
     /// <param name="position">The number of <see cref="Names"/> that are known to be taken.</param>
-    private (string Name, DatabaseSnapshot Snapshot)? TakeNext(ref int position)
+    private (string Name, PinnedDatabase Snapshot)? TakeNext(ref int position)
     {
         using (_runtime.Enter(_lock))
         {
@@ -266,7 +266,7 @@ internal sealed class ContentSnapshot(
 
             var name = _failures.Keys.FirstOrDefault() ?? _open.Keys.FirstOrDefault() ?? Names.ElementAtOrDefault(position);
             return name is not null ? (name, Open(name))
-                : _isDisposed ? throw DatabaseSnapshot.Closed(Names[^1])
+                : _isDisposed ? throw PinnedDatabase.Closed(Names[^1])
                 : null;
         }
     }
@@ -278,7 +278,7 @@ internal sealed class ContentSnapshot(
         try
         {
             return lease.AppliedIndex <= Index
-                ? new(DatabaseSnapshot.Open(name, databases.PathOf(name), lease.AppliedIndex, databases.Options), lease)
+                ? new(PinnedDatabase.Open(name, databases.PathOf(name), lease.AppliedIndex, databases.Options), lease)
                 : throw new StorageFailedException(
                     $"The database \"{name}\" is ahead of the others until this node has caught up. Try again in a moment.",
                     SqliteErrors.Busy
@@ -291,7 +291,7 @@ internal sealed class ContentSnapshot(
         }
     }
 
-    private sealed record OpenDatabase(DatabaseSnapshot Snapshot, DatabaseLease Lease) : IDisposable
+    private sealed record OpenDatabase(PinnedDatabase Snapshot, DatabaseLease Lease) : IDisposable
     {
         public void Dispose()
         {

@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication.Writes;
 /// they are small, and all writes may depend on one of them. Not thread safe.
 /// </summary>
 /// <param name="bytesMax">Maximum bytes. A single write may be larger. That of a token counts as at most half.</param>
-internal sealed class WaitingWrites(long countMax, long bytesMax)
+internal sealed class WriteLimits(long countMax, long bytesMax)
 {
     private readonly Dictionary<string, (long Count, long Bytes)> _shares = [];
     private (long Count, long Bytes) _all;

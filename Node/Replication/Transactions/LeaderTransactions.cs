@@ -21,7 +21,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// statement.
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
-internal sealed class TransactionManager(
+internal sealed class LeaderTransactions(
     DatabaseSet databases,
     WriteQueue queue,
     WriteScheduler scheduler,
@@ -220,7 +220,7 @@ internal sealed class TransactionManager(
     /// <summary>Finds the transaction to commit as part of the current batch.</summary>
     /// <param name="commit">The commit from the client's node.</param>
     /// <returns>Why it cannot be committed, or null.</returns>
-    public Failure? Find(WriteCommand commit, out InteractiveTransaction? content)
+    public Failure? Find(WriteCommand commit, out TransactionJournal? content)
     {
         using var turn = _lock.EnterScope();
         var id = commit.Interactive!.Transaction;
@@ -597,11 +597,11 @@ internal sealed class TransactionManager(
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
     }
 
-    private InteractiveTransaction Begin(LeaderTransaction transaction)
+    private TransactionJournal Begin(LeaderTransaction transaction)
     {
         var start = transaction.Start;
         var context = new TransactionContext(transaction.Id, NextTimeMs(), runtime.NextRandom());
-        var content = new InteractiveTransaction(context, start.WithoutForeignKeys)
+        var content = new TransactionJournal(context, start.WithoutForeignKeys)
         {
             IsConcurrent = start.IsConcurrent,
             HidesIds = start.HidesIds,

@@ -11,7 +11,7 @@ namespace DistDb.Node.Api.Query;
 /// <param name="resultsMax">
 /// Maximum number of results of about 500 bytes; larger ones count several times. Then the database with the most loses its oldest.
 /// </param>
-internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
+internal sealed class DetachedWrites(TimeProvider time, int resultsMax = 50_000)
 {
     /// <summary>How long a result is kept.</summary>
     public static readonly TimeSpan KeptFor = TimeSpan.FromMinutes(5);
@@ -21,10 +21,10 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
     /// <summary>The memory for the result of a statement without its rows.</summary>
     private const int StatementResultBytes = 100;
 
-    private readonly ConcurrentDictionary<(string Database, string Id), QueuedRequest> _requests = [];
+    private readonly ConcurrentDictionary<(string Database, string Id), DetachedRequest> _requests = [];
 
     // The writes with a result, the oldest first. Also the lock for itself and for the next fields.
-    private readonly LinkedList<(QueuedRequest Request, long At, int Weight)> _finished = [];
+    private readonly LinkedList<(DetachedRequest Request, long At, int Weight)> _finished = [];
     private readonly Dictionary<string, Finished> _finishedByDatabase = [];
     private long _weight;
 
@@ -32,10 +32,10 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
     /// <param name="id">The id to find it with. It replaces an earlier write to the same database with this id.</param>
     /// <param name="creation">The creation of its database; null if this node does not have that yet.</param>
     /// <param name="tokenId">Its client's <see cref="Commands.Caller.TokenId"/>.</param>
-    public QueuedRequest Add(string id, QueryRequest request, Task<WriteResult> result, long? creation = 0, string? tokenId = null)
+    public DetachedRequest Add(string id, QueryRequest request, Task<WriteResult> result, long? creation = 0, string? tokenId = null)
     {
         // The statements are not needed for the response.
-        var queued = new QueuedRequest(id, request with { Statements = [] }, WithoutRowsAsync(result))
+        var queued = new DetachedRequest(id, request with { Statements = [] }, WithoutRowsAsync(result))
         {
             Creation = creation,
             TokenId = tokenId,
@@ -53,7 +53,7 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
     /// <summary>Finds a write that this process has received; null if there is none, or its result is no longer kept.</summary>
     /// <param name="creation">The creation of the database that has the name now; null if there is none.</param>
     /// <param name="tokenId">The client's token. If either database is unknown, only the write's own token finds it.</param>
-    public QueuedRequest? Find(string database, string id, long? creation = 0, string? tokenId = null)
+    public DetachedRequest? Find(string database, string id, long? creation = 0, string? tokenId = null)
     {
         RemoveOld();
         return
@@ -80,7 +80,7 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
         return 1 + (bytes / ResultBytes);
     }
 
-    private void Finish(QueuedRequest request, int weight)
+    private void Finish(DetachedRequest request, int weight)
     {
         lock (_finished)
         {
@@ -128,7 +128,7 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
     /// <summary>The results of a database, the oldest first.</summary>
     private sealed class Finished
     {
-        public Queue<LinkedListNode<(QueuedRequest Request, long At, int Weight)>> Results { get; } = new();
+        public Queue<LinkedListNode<(DetachedRequest Request, long At, int Weight)>> Results { get; } = new();
 
         public long Weight { get; set; }
     }
@@ -136,7 +136,7 @@ internal sealed class QueuedWrites(TimeProvider time, int resultsMax = 50_000)
 
 /// <summary>A write whose client does not wait.</summary>
 /// <param name="Request">The request, without its statements.</param>
-internal sealed record QueuedRequest(string Id, QueryRequest Request, Task<WriteResult> Result)
+internal sealed record DetachedRequest(string Id, QueryRequest Request, Task<WriteResult> Result)
 {
     /// <summary>The creation of its database; null if its node did not have that yet.</summary>
     public long? Creation { get; init; }

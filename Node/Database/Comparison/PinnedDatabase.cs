@@ -11,7 +11,7 @@ namespace DistDb.Node.Database.Comparison;
 /// A read snapshot of a database file at one log entry, while the writer continues. It is opened between two entries; then any
 /// one thread at a time can use it. While it is open, SQLite cannot reset its write-ahead log.
 /// </summary>
-internal sealed class DatabaseSnapshot : IDisposable
+internal sealed class PinnedDatabase : IDisposable
 {
     /// <summary>The name of the schema in the list of tables.</summary>
     public const string SchemaName = "sqlite_schema";
@@ -33,7 +33,7 @@ internal sealed class DatabaseSnapshot : IDisposable
     private long _readRowCount;
     private PageReader? _pages;
 
-    private DatabaseSnapshot(string name, Connection connection, TimeSpan requestTimeout)
+    private PinnedDatabase(string name, Connection connection, TimeSpan requestTimeout)
     {
         Name = name;
         _connection = connection;
@@ -51,7 +51,7 @@ internal sealed class DatabaseSnapshot : IDisposable
     /// <param name="options">The SQLite that has the file open, and the extensions that indexes may use; null for defaults.</param>
     /// <exception cref="DatabaseTamperedException">The file is at another entry, so it was replaced.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public static DatabaseSnapshot Open(string name, string path, long? index, DatabaseOptions? options = null)
+    public static PinnedDatabase Open(string name, string path, long? index, DatabaseOptions? options = null)
     {
         var connection = Connection.OpenReader(path, options?.Library, extensions: options?.Extensions);
         try
@@ -92,7 +92,7 @@ internal sealed class DatabaseSnapshot : IDisposable
             return e is StorageFailedException { IsDamage: true } ? true : null;
         }
 
-        DatabaseSnapshot OpenLocked()
+        PinnedDatabase OpenLocked()
         {
             using (DiskAccount.RuntimeOf(path).Enter(renameLock))
             {

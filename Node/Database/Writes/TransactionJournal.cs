@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="context">Its time and random seed.</param>
 /// <param name="withoutForeignKeys">Whether foreign keys are not enforced.</param>
-internal sealed class InteractiveTransaction(TransactionContext context, bool withoutForeignKeys)
+internal sealed class TransactionJournal(TransactionContext context, bool withoutForeignKeys)
 {
     private readonly List<InteractiveStep> _steps = [];
     private List<Statement> _statements = [];

@@ -17,7 +17,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The only threads that write the databases. Each performs the steps that the <see cref="WriteScheduler"/> gives it.</summary>
-internal sealed class WriteLoop : ILaneHost, IDisposable
+internal sealed class WriteWorkers : ILaneHost, IDisposable
 {
     /// <summary>Steps also wait for the disk, so even a small machine runs this many at once.</summary>
     private const int ParallelMin = 4;
@@ -31,7 +31,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     private readonly IWriteEvents _events;
     private readonly WriteQueue _queue;
     private readonly WriteResponder _responder;
-    private readonly TransactionManager _transactions;
+    private readonly LeaderTransactions _transactions;
     private readonly BatchExecutor _batches;
     private readonly EntryApplier _entries;
     private readonly DatabaseReplacer _replacer;
@@ -40,7 +40,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
     private int _workerCount;
     private Exception? _failure;
 
-    public WriteLoop(
+    public WriteWorkers(
         DatabaseSet databases,
         NodeFolder folder,
         RaftStorage log,
@@ -159,7 +159,7 @@ internal sealed class WriteLoop : ILaneHost, IDisposable
         }
     }
 
-    /// <inheritdoc cref="TransactionManager.Receive"/>
+    /// <inheritdoc cref="LeaderTransactions.Receive"/>
     public void Enqueue(NodeId from, TransactionRequest request) =>
         _transactions.Receive(
             from,

@@ -3,9 +3,9 @@ using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Unit.Replication;
 
-public sealed class WaitingWritesTests
+public sealed class WriteLimitsTests
 {
-    private readonly WaitingWrites _waiting = new(countMax: 10, bytesMax: 1000);
+    private readonly WriteLimits _waiting = new(countMax: 10, bytesMax: 1000);
 
     [Theory]
     [InlineData(501)]

@@ -5,11 +5,11 @@ using DistDb.Tests.Support.Sql;
 
 namespace DistDb.Tests.Integration.Database;
 
-public sealed class DatabaseSnapshotTests : IDisposable
+public sealed class PinnedDatabaseTests : IDisposable
 {
     private readonly TestDatabase _database = new();
 
-    public DatabaseSnapshotTests() =>
+    public PinnedDatabaseTests() =>
         _database.Do(
             "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b)",
             "CREATE TABLE n(name TEXT PRIMARY KEY, v) WITHOUT ROWID",
@@ -121,7 +121,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
         // A cluster may have thousands of databases, whose digests are in memory at the same time.
         using var empty = new TestDatabase();
         empty.Do("CREATE TABLE one (a)", "INSERT INTO one VALUES (1)");
-        using var pinned = DatabaseSnapshot.Open("empty", empty.Path, empty.Writer.AppliedIndex);
+        using var pinned = PinnedDatabase.Open("empty", empty.Path, empty.Writer.AppliedIndex);
         ContentCodec.Encode(pinned.Digest().Tables).Length.Should().BeLessThan(2048);
     }
 
@@ -130,7 +130,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
     {
         var copy = _database.Path + ".copy";
         Pin().CopyTo(copy);
-        using var pinned = DatabaseSnapshot.Open("main", copy, _database.Writer.AppliedIndex);
+        using var pinned = PinnedDatabase.Open("main", copy, _database.Writer.AppliedIndex);
         var digest = pinned.Digest();
         digest.Hash.Should().Be(Digest().Hash);
         ContentCodec.DecodeTables(ContentCodec.Encode(digest.Tables)).Should().Equal(digest.Tables);
@@ -141,7 +141,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
     [Fact]
     public void File_at_another_index_is_reported_as_replaced()
     {
-        this.Invoking(_ => DatabaseSnapshot.Open("main", _database.Path, _database.Writer.AppliedIndex + 1).Dispose())
+        this.Invoking(_ => PinnedDatabase.Open("main", _database.Path, _database.Writer.AppliedIndex + 1).Dispose())
             .Should()
             .Throw<DatabaseTamperedException>()
             .WithMessage("*the file was replaced*");
@@ -157,7 +157,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
         _database.Writer.Checkpoint().Should().Be(index);
         _database.Writer.Dispose();
         FilePages.Overwrite(_database.Path, "row 4321");
-        using var pinned = DatabaseSnapshot.Open("main", _database.Path, index);
+        using var pinned = PinnedDatabase.Open("main", _database.Path, index);
         var digest = pinned.Digest();
         digest.Damage.Should().NotBeNull();
         digest.Tables.Where(t => t.IsDamaged).Select(t => t.Name).Should().Equal("t");
@@ -211,7 +211,7 @@ public sealed class DatabaseSnapshotTests : IDisposable
             .WithMessage("*database is locked*");
     }
 
-    private DatabaseSnapshot Pin() => DatabaseSnapshot.Open("main", _database.Path, _database.Writer.AppliedIndex);
+    private PinnedDatabase Pin() => PinnedDatabase.Open("main", _database.Path, _database.Writer.AppliedIndex);
 
     private DatabaseDigest Digest()
     {

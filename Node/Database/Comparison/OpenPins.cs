@@ -4,15 +4,15 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Database.Comparison;
 
 /// <summary>The read snapshots that are still in use. Thread safe.</summary>
-internal sealed class OpenSnapshots(DatabaseCache databases, DatabaseList list)
+internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
 {
-    private ImmutableArray<ContentSnapshot> _open = [];
+    private ImmutableArray<PinnedDatabases> _open = [];
 
     /// <inheritdoc cref="DatabaseSet.Pin"/>
     /// <param name="lastTimeMs">Returns the latest time of all entries that are committed, or being committed.</param>
-    public ContentSnapshot Open(long index, Func<long> lastTimeMs, Func<string, bool> includes)
+    public PinnedDatabases Open(long index, Func<long> lastTimeMs, Func<string, bool> includes)
     {
-        var snapshot = new ContentSnapshot(index, includes, databases, list, Forget);
+        var snapshot = new PinnedDatabases(index, includes, databases, list, Forget);
         ImmutableInterlocked.Update(ref _open, open => open.Add(snapshot));
         // Only now, so that it misses no entry that is being committed.
         snapshot.NoteTime(lastTimeMs());
@@ -74,5 +74,5 @@ internal sealed class OpenSnapshots(DatabaseCache databases, DatabaseList list)
         }
     }
 
-    private void Forget(ContentSnapshot snapshot) => ImmutableInterlocked.Update(ref _open, open => open.Remove(snapshot));
+    private void Forget(PinnedDatabases snapshot) => ImmutableInterlocked.Update(ref _open, open => open.Remove(snapshot));
 }

@@ -7,7 +7,7 @@ namespace DistDb.Node.Database.Writes;
 /// may be on top of an open entry, and are rolled back whenever the writer is needed for something else.
 /// </summary>
 /// <param name="interactive">Executes the transaction's statements.</param>
-internal sealed class InteractiveSession(
+internal sealed class TransactionSavepoint(
     Connection connection,
     WriterTransaction writerTransaction,
     WriteSavepoint savepoint,
@@ -16,7 +16,7 @@ internal sealed class InteractiveSession(
     WriterSchema schema
 )
 {
-    private InteractiveTransaction? _current;
+    private TransactionJournal? _current;
 
     /// <summary>Whether the database contains effects of an interactive transaction.</summary>
     public bool IsActive => _current is not null;
@@ -27,7 +27,7 @@ internal sealed class InteractiveSession(
     public bool HasRolledBackAll { get; set; }
 
     /// <summary>Whether the database contains the effects of this transaction.</summary>
-    public bool IsPresent(InteractiveTransaction transaction) => _current == transaction;
+    public bool IsPresent(TransactionJournal transaction) => _current == transaction;
 
     /// <summary>Executes a statement of the transaction that is present.</summary>
     /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
@@ -73,7 +73,7 @@ internal sealed class InteractiveSession(
     /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
     /// <param name="limit">The time limit of that comparison.</param>
     /// <returns>Why that failed, or null. After a failure, no transaction is present.</returns>
-    public Failure? Resume(InteractiveTransaction transaction, long version, long timeMs, WriteRights rights, TimeSpan limit)
+    public Failure? Resume(TransactionJournal transaction, long version, long timeMs, WriteRights rights, TimeSpan limit)
     {
         if (_current == transaction)
         {
@@ -132,7 +132,7 @@ internal sealed class InteractiveSession(
     }
 
     /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
-    private Failure? Repeat(InteractiveTransaction transaction, WriteRights rights)
+    private Failure? Repeat(TransactionJournal transaction, WriteRights rights)
     {
         statements.RemoveLimits(rights.Interruption);
         long rowsAffected = 0;
@@ -151,17 +151,17 @@ internal sealed class InteractiveSession(
                 is not null
             )
             {
-                return InteractiveTransaction.Irreproducible;
+                return TransactionJournal.Irreproducible;
             }
 
             rowsAffected += result!.RowsAffected;
         }
 
-        return new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect ? null : InteractiveTransaction.Irreproducible;
+        return new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect ? null : TransactionJournal.Irreproducible;
     }
 
     /// <summary>Executes all steps on a new content, on which they may take any time.</summary>
-    private Failure? Compare(InteractiveTransaction transaction, long version, WriteRights rights, TimeSpan limit)
+    private Failure? Compare(TransactionJournal transaction, long version, WriteRights rights, TimeSpan limit)
     {
         statements.SetLimits(limit, rights.ResultBytesMax, rights);
         List<Statement> logged = new(transaction.Statements.Count);
@@ -180,7 +180,7 @@ internal sealed class InteractiveSession(
             );
             if (failure is { Code: FailureCode.Timeout or FailureCode.Overloaded })
             {
-                return InteractiveTransaction.Unfinished(step, failure);
+                return TransactionJournal.Unfinished(step, failure);
             }
 
             if (failure is { Code: FailureCode.Forbidden or FailureCode.TooLarge } && step.IsRead)
