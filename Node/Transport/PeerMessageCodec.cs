@@ -6,8 +6,8 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Transport;
 
 /// <summary>
-/// Encodes the messages between nodes. A frame contains one or more messages, each beginning with its kind byte. Raft messages are encoded
-/// without sender and receiver, which are known from the connection. Integers are encoded by <see cref="WireWriter"/>.
+/// Encodes the messages between nodes. A frame contains one or more messages, each beginning with its <see cref="MessageKind"/>. Raft
+/// messages are encoded without sender and receiver, which are known from the connection. Integers are encoded by <see cref="WireWriter"/>.
 /// <code>
 ///  1 RequestVote            term last-index last-term transfer:bool
 ///  2 RequestVoteResponse    term log-id:8 bytes granted:bool commit-index commit-term
@@ -72,7 +72,7 @@ internal static class PeerMessageCodec
                 WriteRaft(writer, raft);
                 break;
             case ForwardedWrite m:
-                writer.WriteByte(20);
+                writer.WriteByte((byte)MessageKind.ForwardedWrite);
                 writer.WriteSigned(m.Term.Value);
                 writer.WriteSigned(m.OldestPending);
                 writer.WriteSigned(m.RemainingMs);
@@ -85,20 +85,20 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Predecessor);
                 break;
             case WriteRefused m:
-                writer.WriteByte(21);
+                writer.WriteByte((byte)MessageKind.WriteRefused);
                 WriteId(writer, m.Id);
                 writer.WriteSigned(m.Term.Value);
                 WriteFailure(writer, m.Failure);
                 break;
             case WriteDuplicate m:
-                writer.WriteByte(22);
+                writer.WriteByte((byte)MessageKind.WriteDuplicate);
                 WriteId(writer, m.Id);
                 writer.WriteSigned(m.Term.Value);
                 writer.WriteSigned(m.Index.Value);
                 StatementResultCodec.Write(writer, m.Results);
                 break;
             case NodeReport m:
-                writer.WriteByte(23);
+                writer.WriteByte((byte)MessageKind.NodeReport);
                 writer.WriteSigned(m.ClockMs);
                 writer.WriteSigned(m.Trouble);
                 writer.WriteBytes(m.Status.Span);
@@ -114,12 +114,12 @@ internal static class PeerMessageCodec
                 writer.WriteBool(m.IsCopying);
                 break;
             case SnapshotRequest m:
-                writer.WriteByte(24);
+                writer.WriteByte((byte)MessageKind.SnapshotRequest);
                 writer.WriteSigned(m.MinIndex.Value);
                 writer.WriteText(m.Database);
                 break;
             case SnapshotOffer m:
-                writer.WriteByte(25);
+                writer.WriteByte((byte)MessageKind.SnapshotOffer);
                 writer.WriteFixed64(m.Id);
                 writer.WriteText(m.Database);
                 writer.WriteSigned(m.Index.Value);
@@ -136,12 +136,12 @@ internal static class PeerMessageCodec
 
                 break;
             case SnapshotChunkRequest m:
-                writer.WriteByte(26);
+                writer.WriteByte((byte)MessageKind.SnapshotChunkRequest);
                 writer.WriteFixed64(m.Id);
                 writer.WriteSigned(m.Number);
                 break;
             case SnapshotChunk m:
-                writer.WriteByte(27);
+                writer.WriteByte((byte)MessageKind.SnapshotChunk);
                 writer.WriteFixed64(m.Id);
                 writer.WriteSigned(m.Number);
                 writer.WriteBytes(m.Bytes.Span);
@@ -155,43 +155,43 @@ internal static class PeerMessageCodec
                 WriteTransaction(writer, m);
                 break;
             case ComparisonRequest m:
-                writer.WriteByte(30);
+                writer.WriteByte((byte)MessageKind.ComparisonRequest);
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteOptionalText(m.Database);
                 break;
             case ComparisonReply m:
-                writer.WriteByte(31);
+                writer.WriteByte((byte)MessageKind.ComparisonReply);
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteByte((byte)m.Stage);
                 writer.WriteBytes(m.Reports.Span);
                 writer.WriteOptionalText(m.Problem);
                 break;
             case DetailRequest m:
-                writer.WriteByte(32);
+                writer.WriteByte((byte)MessageKind.DetailRequest);
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteOptionalText(m.Table);
                 writer.WriteBytes(m.Buckets.Span);
                 writer.WriteSigned(m.Number);
                 break;
             case DetailReply m:
-                writer.WriteByte(33);
+                writer.WriteByte((byte)MessageKind.DetailReply);
                 writer.WriteSigned(m.Number);
                 writer.WriteBytes(m.Content.Span);
                 break;
             case ComparisonEnd m:
-                writer.WriteByte(35);
+                writer.WriteByte((byte)MessageKind.ComparisonEnd);
                 writer.WriteSigned(m.Index.Value);
                 break;
             case VerificationRequest m:
-                writer.WriteByte(36);
+                writer.WriteByte((byte)MessageKind.VerificationRequest);
                 writer.WriteSigned(m.After.Value);
                 break;
             case VerificationNotice m:
-                writer.WriteByte(37);
+                writer.WriteByte((byte)MessageKind.VerificationNotice);
                 writer.WriteBytes(m.Result.Span);
                 break;
             case ReplayVote m:
-                writer.WriteByte(34);
+                writer.WriteByte((byte)MessageKind.ReplayVote);
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteFixed64(m.Effect);
                 writer.WriteBool(m.IsQuestion);
@@ -200,13 +200,13 @@ internal static class PeerMessageCodec
                 writer.WriteBool(m.IsDecided);
                 break;
             case MembershipRequest m:
-                writer.WriteByte(40);
+                writer.WriteByte((byte)MessageKind.MembershipRequest);
                 writer.WriteSigned(m.Number);
                 WriteChange(writer, m.Change);
                 WriteCaller(writer, m.Caller);
                 break;
             case MembershipRefused m:
-                writer.WriteByte(41);
+                writer.WriteByte((byte)MessageKind.MembershipRefused);
                 writer.WriteSigned(m.Number);
                 WriteFailure(writer, m.Failure);
                 break;
@@ -233,14 +233,14 @@ internal static class PeerMessageCodec
     /// <summary>The term of the <see cref="AppendEntries"/> that an incomplete frame begins with; null for other messages.</summary>
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
     public static Term? PeekEntriesTerm(ReadOnlySpan<byte> frame) =>
-        frame is [5, .. { Length: >= IntegerBytesMax } rest] ? new Term(new WireReader(rest).ReadSigned()) : null;
+        frame is [(byte)MessageKind.AppendEntries, .. { Length: >= IntegerBytesMax } rest] ? new Term(new WireReader(rest).ReadSigned()) : null;
 
     /// <summary>Whether an incomplete frame begins with a <see cref="SnapshotOffer"/> or <see cref="SnapshotChunk"/>.</summary>
-    public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) => frame is [25 or 27, ..];
+    public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) => frame is [(byte)MessageKind.SnapshotOffer or (byte)MessageKind.SnapshotChunk, ..];
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
-        writer.WriteByte(28);
+        writer.WriteByte((byte)MessageKind.TransactionRequest);
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -345,7 +345,7 @@ internal static class PeerMessageCodec
 
     private static void WriteTransaction(WireWriter writer, TransactionReply message)
     {
-        writer.WriteByte(29);
+        writer.WriteByte((byte)MessageKind.TransactionReply);
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -428,9 +428,9 @@ internal static class PeerMessageCodec
 
     private static void WriteRaft(WireWriter writer, Message message)
     {
-        void Begin(byte kind)
+        void Begin(MessageKind kind)
         {
-            writer.WriteByte(kind);
+            writer.WriteByte((byte)kind);
             writer.WriteSigned(message.Term.Value);
             if (message is Answer { LogId: var logId })
             {
@@ -441,30 +441,30 @@ internal static class PeerMessageCodec
         switch (message)
         {
             case RequestVote m:
-                Begin(1);
+                Begin(MessageKind.RequestVote);
                 writer.WriteSigned(m.LastLogIndex.Value);
                 writer.WriteSigned(m.LastLogTerm.Value);
                 writer.WriteBool(m.IsTransfer);
                 break;
             case RequestVoteResponse m:
-                Begin(2);
+                Begin(MessageKind.RequestVoteResponse);
                 writer.WriteBool(m.Granted);
                 writer.WriteSigned(m.CommitIndex.Value);
                 writer.WriteSigned(m.CommitTerm.Value);
                 break;
             case PreVote m:
-                Begin(3);
+                Begin(MessageKind.PreVote);
                 writer.WriteSigned(m.LastLogIndex.Value);
                 writer.WriteSigned(m.LastLogTerm.Value);
                 break;
             case PreVoteResponse m:
-                Begin(4);
+                Begin(MessageKind.PreVoteResponse);
                 writer.WriteBool(m.Granted);
                 writer.WriteSigned(m.CommitIndex.Value);
                 writer.WriteSigned(m.CommitTerm.Value);
                 break;
             case AppendEntries m:
-                Begin(5);
+                Begin(MessageKind.AppendEntries);
                 writer.WriteSigned(m.PrevLogIndex.Value);
                 writer.WriteSigned(m.PrevLogTerm.Value);
                 writer.WriteSigned(m.LeaderCommit.Value);
@@ -473,14 +473,14 @@ internal static class PeerMessageCodec
                 WriteEntries(writer, m.Entries);
                 break;
             case AppendEntriesAccepted m:
-                Begin(m.HasUpstream ? (byte)12 : (byte)6);
+                Begin(m.HasUpstream ? MessageKind.AppendEntriesAcceptedWithUpstream : MessageKind.AppendEntriesAccepted);
                 writer.WriteSigned(m.MatchIndex.Value);
                 writer.WriteSigned(m.ReadRound);
                 writer.WriteBool(m.MayVote);
                 writer.WriteBool(m.IsFull);
                 break;
             case AppendEntriesRejected m:
-                Begin(7);
+                Begin(MessageKind.AppendEntriesRejected);
                 writer.WriteSigned(m.PrevLogIndex.Value);
                 writer.WriteSigned(m.HintIndex.Value);
                 writer.WriteSigned(m.HintTerm.Value);
@@ -488,29 +488,29 @@ internal static class PeerMessageCodec
                 writer.WriteBool(m.MayVote);
                 break;
             case ReadIndexRequest m:
-                Begin(8);
+                Begin(MessageKind.ReadIndexRequest);
                 writer.WriteSigned(m.Context);
                 break;
             case ReadIndexResponse m:
-                Begin(9);
+                Begin(MessageKind.ReadIndexResponse);
                 writer.WriteSigned(m.Context);
                 writer.WriteSigned(m.Index.Value);
                 break;
             case TimeoutNow:
-                Begin(10);
+                Begin(MessageKind.TimeoutNow);
                 break;
             case Fetch m:
-                Begin(13);
+                Begin(MessageKind.Fetch);
                 writer.WriteSigned(m.CommitIndex.Value);
                 break;
             case FetchResponse m:
-                Begin(14);
+                Begin(MessageKind.FetchResponse);
                 writer.WriteSigned(m.PrevLogIndex.Value);
                 writer.WriteSigned(m.PrevLogTerm.Value);
                 WriteEntries(writer, m.Entries);
                 break;
             case InstallSnapshot m:
-                Begin(11);
+                Begin(MessageKind.InstallSnapshot);
                 writer.WriteSigned(m.BaseIndex.Value);
                 writer.WriteSigned(m.BaseTerm.Value);
                 writer.WriteSigned(m.ReadRound);
@@ -522,13 +522,13 @@ internal static class PeerMessageCodec
 
     private static PeerMessage Read(ref WireReader reader, NodeId from, NodeId to)
     {
-        var kind = reader.ReadByte();
+        var kind = (MessageKind)reader.ReadByte();
         switch (kind)
         {
-            case <= 14:
+            case <= MessageKind.FetchResponse:
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
-            case 20:
+            case MessageKind.ForwardedWrite:
                 return new ForwardedWrite(
                     new(reader.ReadSigned()),
                     reader.ReadSigned(),
@@ -545,16 +545,16 @@ internal static class PeerMessageCodec
                     IsDetached = reader.ReadBool(),
                     Predecessor = reader.ReadSigned(),
                 };
-            case 21:
+            case MessageKind.WriteRefused:
                 return new WriteRefused(ReadId(ref reader), new(reader.ReadSigned()), ReadFailure(ref reader));
-            case 22:
+            case MessageKind.WriteDuplicate:
                 return new WriteDuplicate(
                     ReadId(ref reader),
                     new(reader.ReadSigned()),
                     new(reader.ReadSigned()),
                     StatementResultCodec.Read(ref reader)
                 );
-            case 23:
+            case MessageKind.NodeReport:
                 return new NodeReport(
                     reader.ReadSigned(),
                     reader.ReadInt32(),
@@ -566,9 +566,9 @@ internal static class PeerMessageCodec
                     Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32(), reader.ReadBool()),
                     IsCopying = reader.ReadBool(),
                 };
-            case 24:
+            case MessageKind.SnapshotRequest:
                 return new SnapshotRequest(ReadIndex(ref reader), reader.ReadText());
-            case 25:
+            case MessageKind.SnapshotOffer:
                 return new SnapshotOffer(
                     reader.ReadFixed64(),
                     reader.ReadText(),
@@ -583,34 +583,34 @@ internal static class PeerMessageCodec
                     Origin = reader.ReadFixed64(),
                     Positions = ReadPositions(ref reader),
                 };
-            case 26:
+            case MessageKind.SnapshotChunkRequest:
                 return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
-            case 27:
+            case MessageKind.SnapshotChunk:
                 return new SnapshotChunk(reader.ReadFixed64(), reader.ReadSigned(), reader.ReadBytes())
                 {
                     Offset = reader.ReadSigned(),
                     Sha256 = reader.ReadBytes(),
                 };
-            case 28:
+            case MessageKind.TransactionRequest:
                 return ReadTransactionRequest(ref reader);
-            case 29:
+            case MessageKind.TransactionReply:
                 return ReadTransactionReply(ref reader);
-            case 30:
+            case MessageKind.ComparisonRequest:
                 return new ComparisonRequest(ReadIndex(ref reader), reader.ReadOptionalText());
-            case 31:
+            case MessageKind.ComparisonReply:
                 return new ComparisonReply(ReadIndex(ref reader), (ComparisonStage)reader.ReadByte())
                 {
                     Reports = reader.ReadBytes(),
                     Problem = reader.ReadOptionalText(),
                 };
-            case 32:
+            case MessageKind.DetailRequest:
                 return new DetailRequest(ReadIndex(ref reader), reader.ReadOptionalText(), reader.ReadBytes())
                 {
                     Number = reader.ReadSigned(),
                 };
-            case 33:
+            case MessageKind.DetailReply:
                 return new DetailReply(reader.ReadSigned(), reader.ReadBytes());
-            case 34:
+            case MessageKind.ReplayVote:
                 return new ReplayVote(
                     ReadIndex(ref reader),
                     reader.ReadFixed64(),
@@ -621,26 +621,26 @@ internal static class PeerMessageCodec
                 {
                     IsDecided = reader.ReadBool(),
                 };
-            case 35:
+            case MessageKind.ComparisonEnd:
                 return new ComparisonEnd(ReadIndex(ref reader));
-            case 36:
+            case MessageKind.VerificationRequest:
                 return new VerificationRequest(ReadIndex(ref reader));
-            case 37:
+            case MessageKind.VerificationNotice:
                 return new VerificationNotice(reader.ReadBytes());
-            case 40:
+            case MessageKind.MembershipRequest:
                 return new MembershipRequest(reader.ReadSigned(), ReadChange(ref reader)) { Caller = ReadCaller(ref reader) };
-            case 41:
+            case MessageKind.MembershipRefused:
                 return new MembershipRefused(reader.ReadSigned(), ReadFailure(ref reader));
             default:
                 throw new InvalidDataException($"Unknown peer message kind {kind}.");
         }
     }
 
-    private static Message ReadRaft(byte kind, ref WireReader reader, NodeId from, NodeId to, Term term) =>
+    private static Message ReadRaft(MessageKind kind, ref WireReader reader, NodeId from, NodeId to, Term term) =>
         kind switch
         {
-            1 => new RequestVote(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned()), reader.ReadBool()),
-            2 => new RequestVoteResponse(
+            MessageKind.RequestVote => new RequestVote(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned()), reader.ReadBool()),
+            MessageKind.RequestVoteResponse => new RequestVoteResponse(
                 from,
                 to,
                 term,
@@ -649,8 +649,8 @@ internal static class PeerMessageCodec
                 ReadIndex(ref reader),
                 new(reader.ReadSigned())
             ),
-            3 => new PreVote(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned())),
-            4 => new PreVoteResponse(
+            MessageKind.PreVote => new PreVote(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned())),
+            MessageKind.PreVoteResponse => new PreVoteResponse(
                 from,
                 to,
                 term,
@@ -659,8 +659,8 @@ internal static class PeerMessageCodec
                 ReadIndex(ref reader),
                 new(reader.ReadSigned())
             ),
-            5 => ReadAppendEntries(ref reader, from, to, term),
-            6 or 12 => new AppendEntriesAccepted(
+            MessageKind.AppendEntries => ReadAppendEntries(ref reader, from, to, term),
+            MessageKind.AppendEntriesAccepted or MessageKind.AppendEntriesAcceptedWithUpstream => new AppendEntriesAccepted(
                 from,
                 to,
                 term,
@@ -670,10 +670,10 @@ internal static class PeerMessageCodec
                 reader.ReadBool()
             )
             {
-                HasUpstream = kind == 12,
+                HasUpstream = kind == MessageKind.AppendEntriesAcceptedWithUpstream,
                 IsFull = reader.ReadBool(),
             },
-            7 => new AppendEntriesRejected(
+            MessageKind.AppendEntriesRejected => new AppendEntriesRejected(
                 from,
                 to,
                 term,
@@ -684,12 +684,12 @@ internal static class PeerMessageCodec
                 reader.ReadSigned(),
                 reader.ReadBool()
             ),
-            8 => new ReadIndexRequest(from, to, term, reader.ReadSigned()),
-            9 => new ReadIndexResponse(from, to, term, reader.ReadSigned(), ReadIndex(ref reader)),
-            10 => new TimeoutNow(from, to, term),
-            11 => new InstallSnapshot(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned()), reader.ReadSigned()),
-            13 => new Fetch(from, to, term, ReadIndex(ref reader)),
-            14 => ReadFetchResponse(ref reader, from, to, term),
+            MessageKind.ReadIndexRequest => new ReadIndexRequest(from, to, term, reader.ReadSigned()),
+            MessageKind.ReadIndexResponse => new ReadIndexResponse(from, to, term, reader.ReadSigned(), ReadIndex(ref reader)),
+            MessageKind.TimeoutNow => new TimeoutNow(from, to, term),
+            MessageKind.InstallSnapshot => new InstallSnapshot(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned()), reader.ReadSigned()),
+            MessageKind.Fetch => new Fetch(from, to, term, ReadIndex(ref reader)),
+            MessageKind.FetchResponse => ReadFetchResponse(ref reader, from, to, term),
             _ => throw new InvalidDataException($"Unknown Raft message kind {kind}."),
         };
 

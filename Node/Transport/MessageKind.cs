@@ -1,0 +1,46 @@
+namespace DistDb.Node.Transport;
+
+/// <summary>
+/// The first byte of a message between nodes; <see cref="PeerMessageCodec"/> describes the bytes that follow. A released number never
+/// changes, because nodes of two versions exchange messages during an upgrade.
+/// </summary>
+internal enum MessageKind : byte
+{
+    // Messages of the Raft core.
+    RequestVote = 1,
+    RequestVoteResponse = 2,
+    PreVote = 3,
+    PreVoteResponse = 4,
+    AppendEntries = 5,
+    AppendEntriesAccepted = 6,
+    AppendEntriesRejected = 7,
+    ReadIndexRequest = 8,
+    ReadIndexResponse = 9,
+    TimeoutNow = 10,
+    InstallSnapshot = 11,
+    AppendEntriesAcceptedWithUpstream = 12,
+    Fetch = 13,
+    FetchResponse = 14,
+
+    // Messages of the replica.
+    ForwardedWrite = 20,
+    WriteRefused = 21,
+    WriteDuplicate = 22,
+    NodeReport = 23,
+    SnapshotRequest = 24,
+    SnapshotOffer = 25,
+    SnapshotChunkRequest = 26,
+    SnapshotChunk = 27,
+    TransactionRequest = 28,
+    TransactionReply = 29,
+    ComparisonRequest = 30,
+    ComparisonReply = 31,
+    DetailRequest = 32,
+    DetailReply = 33,
+    ReplayVote = 34,
+    ComparisonEnd = 35,
+    VerificationRequest = 36,
+    VerificationNotice = 37,
+    MembershipRequest = 40,
+    MembershipRefused = 41,
+}
