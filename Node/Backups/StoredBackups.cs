@@ -6,6 +6,7 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Backups;
 

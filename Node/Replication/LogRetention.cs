@@ -3,6 +3,7 @@ using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Maintenance;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;

@@ -3,6 +3,7 @@ using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Offline;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Recovery;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator;

@@ -4,6 +4,7 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Api.Status;

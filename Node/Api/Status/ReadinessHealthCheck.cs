@@ -1,5 +1,6 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace DistDb.Node.Api.Status;

@@ -4,6 +4,8 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Api.Status;
 

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Status;
 
 namespace DistDb.Tests.Simulator.Workloads;
 

@@ -162,6 +162,9 @@ public sealed partial class LayeringTests
         ["Node/Replication/Offline"] = ["Writes"],
         ["Node/Replication/Reads"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Offline"],
         ["Node/Replication/Transactions"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Reads"],
+        ["Node/Replication/Status"] = ["Monitoring", "Snapshots", "Consensus", "Members", "Integrity", "Writes", "Transactions"],
+        ["Node/Replication/Maintenance"] = ["Consensus", "Members", "Integrity", "Writes", "Reads", "Status"],
+        ["Node/Replication/Transfers"] = ["Writes", "Reads", "Transactions", "Maintenance"],
     };
 
     /// <summary>Existing dependencies against this order, each with its reason.</summary>

@@ -1,4 +1,5 @@
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Monitoring;
 
 namespace DistDb.Tests.Unit.Replication;
 

@@ -6,7 +6,7 @@ using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>
 /// On the master, runs <c>ANALYZE</c> for tables with indexes whose number of rows has changed much since the last time, so that SQLite

@@ -2,7 +2,7 @@ using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>Lists and cancels what runs on this node. Nothing here waits for a lane. Thread safe.</summary>
 internal sealed class NodeActivity(

@@ -1,4 +1,4 @@
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>Counters since a node's start.</summary>
 /// <param name="LogSyncs">Disk syncs of the log.</param>

@@ -9,7 +9,7 @@ using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Transfers;
 
 /// <summary>
 /// This cluster's steps in the move of a database to or from another one. It never contacts the other cluster: <c>distdb move</c> calls

@@ -1,6 +1,6 @@
 using DistDb.Node.Raft;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>The state of a node's log archive.</summary>
 /// <param name="Target">Its folder or bucket.</param>

@@ -5,9 +5,10 @@ using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Storage;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>Archives the log while the node runs (docs/adr/0015).</summary>
 internal sealed partial class LogArchiving : IDisposable

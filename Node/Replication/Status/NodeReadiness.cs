@@ -8,7 +8,7 @@ using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>Whether this node is ready to serve clients, and the log messages about that.</summary>
 internal sealed partial class NodeReadiness(

@@ -4,7 +4,7 @@ using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>
 /// Reports changes of the master. If all nodes accept schema changes (<see cref="SchemaPolicy.Forward"/>), the leader also takes the role

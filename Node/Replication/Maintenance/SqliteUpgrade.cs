@@ -12,7 +12,7 @@ using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>
 /// Changes the cluster to a newer SQLite once all members have it. Until then, upgraded nodes execute the log with the one that the cluster

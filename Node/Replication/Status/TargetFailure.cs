@@ -1,4 +1,4 @@
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>A failure to store a backup or the archived log.</summary>
 /// <param name="Reason">The error, without a final period.</param>

@@ -1,4 +1,4 @@
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>The size of a node's files in bytes.</summary>
 /// <param name="LogEntryBytes">Data of all entries in the log.</param>

@@ -7,12 +7,13 @@ using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Maintenance;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Transfers;
 
 /// <summary>Copies whole databases: backups of this node's copy, and files that become databases on all nodes. Thread safe.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no wait handle.")]

@@ -1,4 +1,4 @@
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Monitoring;
 
 /// <summary>A database in which writes or transactions have waited on the leader for more than a second.</summary>
 /// <param name="Count">How many wait; 0 if all have timed out, but the transaction is still open.</param>

@@ -1,4 +1,4 @@
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>A condition for a node to be ready; see <see cref="ClusterNode.ProblemWith"/>.</summary>
 internal enum ReadinessAspect

@@ -1,6 +1,6 @@
 using DistDb.Node.Transport;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Status;
 
 /// <summary>A peer's state as this node sees it.</summary>
 /// <param name="Link">The connections with it.</param>

@@ -1,6 +1,6 @@
 using DistDb.Node.Telemetry;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Monitoring;
 
 /// <summary>Counts client requests and measures their duration. Thread safe.</summary>
 /// <param name="instruments">Metrics to update as well.</param>

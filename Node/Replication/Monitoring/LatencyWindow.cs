@@ -1,6 +1,6 @@
 using DistDb.Node.Telemetry;
 
-namespace DistDb.Node.Replication;
+namespace DistDb.Node.Replication.Monitoring;
 
 /// <summary>The latencies of the last full second. Thread safe.</summary>
 internal sealed class LatencyWindow(TimeProvider time)
