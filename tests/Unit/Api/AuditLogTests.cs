@@ -1,15 +1,15 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Testing;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Api;
 
 public sealed class AuditLogTests
 {
     private readonly FakeLogger<AuditLog> _log = new();
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly AuditLog _audit;
 
     public AuditLogTests() => _audit = new(() => null, _time, _log);

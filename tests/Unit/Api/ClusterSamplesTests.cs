@@ -1,5 +1,5 @@
 using DistDb.Node.Api.Status;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Api;
 
@@ -44,7 +44,7 @@ public sealed class ClusterSamplesTests
     [Fact]
     public void Lag_is_the_time_since_the_next_entry_was_committed()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var commits = new CommitTimes(time);
         for (var index = 10; index <= 100_000; index += 10)
         {

@@ -3,6 +3,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Encryption;
 using DistDb.Node.Raft;
 using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Archive;
 
@@ -13,7 +14,7 @@ public sealed class LogArchiverTests : IDisposable
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
 
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-archive-");
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly ListLog _log = new();
     private readonly List<string> _told = [];
     private Guid _known = _cluster;

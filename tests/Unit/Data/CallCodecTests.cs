@@ -2,6 +2,7 @@ using DistDb.Data;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
 using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 using Answer = DistDb.Data.Calls.Answer;
 
 namespace DistDb.Tests.Unit.Data;
@@ -155,7 +156,7 @@ public sealed class CallCodecTests
     [Fact]
     public void A_session_is_continued_only_soon_after_a_known_outcome()
     {
-        var time = new ManualTime();
+        var time = new FakeTimeProvider();
         var ids = new WriteIds(time);
         var (first, concurrent) = (ids.Take(), ids.Take());
         ids.Release(first);

@@ -1,14 +1,15 @@
 using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
 public sealed class ApplyPacerTests
 {
     private readonly ReplicaPosition _applied = new(NodeRuntime.Machine);
-    private readonly ManualTime _time = new();
+    // Its timestamps count from the year 1. Those of a later start are too large for exact milliseconds in GetElapsedTime.
+    private readonly FakeTimeProvider _time = new(DateTimeOffset.MinValue);
     private readonly ApplyPacer _pacer;
     private bool _hasOwnWrites;
 

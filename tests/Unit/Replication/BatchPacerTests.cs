@@ -1,5 +1,5 @@
 using DistDb.Node.Replication.Writes;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -7,7 +7,7 @@ public sealed class BatchPacerTests
 {
     private static readonly TimeSpan _duration = TimeSpan.FromMilliseconds(1);
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly BatchPacer _pacer;
 
     public BatchPacerTests() => _pacer = new(_time);

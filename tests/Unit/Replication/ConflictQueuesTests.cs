@@ -4,8 +4,8 @@ using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Transport;
-using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -13,7 +13,7 @@ public sealed class ConflictQueuesTests
 {
     private const string Select = "SELECT n FROM t WHERE id = ?";
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly ConflictQueues _queues;
 
     public ConflictQueuesTests() => _queues = new(_time);

@@ -1,11 +1,11 @@
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Monitoring;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
 public sealed class LatencyWindowTests
 {
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly LatencyWindow _window;
 
     public LatencyWindowTests()
@@ -24,9 +24,9 @@ public sealed class LatencyWindowTests
     {
         _window.Add(TimeSpan.FromMilliseconds(10));
         _window.QuantileMs(0.99).Should().BeNull("the second is not over");
-        _time.Seconds++;
+        _time.Advance(TimeSpan.FromSeconds(1));
         _window.QuantileMs(0.99).Should().BeInRange(10, 12);
-        _time.Seconds++;
+        _time.Advance(TimeSpan.FromSeconds(1));
         _window.QuantileMs(0.99).Should().BeNull();
     }
 
@@ -34,7 +34,7 @@ public sealed class LatencyWindowTests
     public void Quantiles_are_null_after_a_pause()
     {
         _window.Add(TimeSpan.FromMilliseconds(10));
-        _time.Seconds += 60;
+        _time.Advance(TimeSpan.FromSeconds(60));
         _window.QuantileMs(0.99).Should().BeNull();
     }
 
@@ -51,7 +51,7 @@ public sealed class LatencyWindowTests
             _window.Add(TimeSpan.FromSeconds(1));
         }
 
-        _time.Seconds++;
+        _time.Advance(TimeSpan.FromSeconds(1));
         _window.QuantileMs(0.99).Should().BeInRange(1, 1.2);
         _window.QuantileMs(1).Should().BeInRange(1000, 1200);
     }
@@ -61,17 +61,8 @@ public sealed class LatencyWindowTests
     {
         _window.Add(TimeSpan.Zero);
         _window.Add(TimeSpan.MaxValue);
-        _time.Seconds++;
+        _time.Advance(TimeSpan.FromSeconds(1));
         _window.QuantileMs(0.5).Should().BeLessThan(0.01);
         _window.QuantileMs(1).Should().BeGreaterThan(3_600_000);
-    }
-
-    private sealed class ManualTime : TimeProvider
-    {
-        public long Seconds { get; set; } = 1000;
-
-        public override long TimestampFrequency => 1;
-
-        public override long GetTimestamp() => Seconds;
     }
 }

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -17,7 +17,7 @@ public sealed class SnapshotReceiverTests : IDisposable
     private readonly ConcurrentQueue<PeerMessage> _sent = new();
     private readonly BlockingCollection<ReceivedSnapshot> _received = [];
     private readonly BlockingCollection<string> _problems = [];
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly byte[] _content = new byte[((ChunkCount - 1) * SnapshotSender.ChunkBytes) + 1000];
     private long _partCount;
 

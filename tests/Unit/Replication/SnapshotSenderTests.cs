@@ -8,6 +8,7 @@ using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -19,7 +20,7 @@ public sealed class SnapshotSenderTests : IDisposable
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-outbox-");
     private readonly ConcurrentQueue<PeerMessage> _sent = new();
     private readonly ConcurrentQueue<string> _problems = new();
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly DatabaseSet _databases;
     private readonly SnapshotSender _sender;
     private long _index;

@@ -1,13 +1,13 @@
 using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
 public sealed class StalenessTrackerTests
 {
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly ReplicaPosition _applied = new(NodeRuntime.Machine);
     private readonly StalenessTracker _tracker;
 

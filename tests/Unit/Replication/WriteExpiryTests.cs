@@ -3,7 +3,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -14,7 +14,7 @@ public sealed class WriteExpiryTests
 
     private readonly List<ForwardedWrite> _sent = [];
     private readonly Dictionary<string, LaneBacklog> _backlogs = [];
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly PendingWrites _pending;
 
     public WriteExpiryTests() =>

@@ -5,8 +5,8 @@ using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
-using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -247,7 +247,7 @@ public sealed class WriteQueueTests
 
     private WriteQueue Create(WriteOptions options)
     {
-        var queue = new WriteQueue(options, new ManualTime(), (id, _) => _dropped.Add(id.Sequence));
+        var queue = new WriteQueue(options, new FakeTimeProvider(), (id, _) => _dropped.Add(id.Sequence));
         queue.Lead(_term);
         return queue;
     }

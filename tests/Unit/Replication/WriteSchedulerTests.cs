@@ -11,7 +11,7 @@ using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.RaftSimulator;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -22,7 +22,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     private static readonly Term _term = new(2);
     private static readonly ReceivedSnapshot _snapshot = new("", new(100), _term);
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly ReplicaPosition _position = new(NodeRuntime.Machine);
     private readonly HealthMonitor _health = new(NodeRuntime.Machine);
     private readonly MemoryLogStore _log = new();

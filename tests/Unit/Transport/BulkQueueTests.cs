@@ -1,7 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Transport;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Unit.Transport;
 
@@ -10,7 +10,7 @@ public sealed class BulkQueueTests
 {
     private const int BytesMax = 1 << 20;
 
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly BulkQueue _queue;
 
     public BulkQueueTests() => _queue = new(BytesMax, _time);

@@ -9,6 +9,7 @@ using DistDb.Tests.Integration.Database;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Data.Sqlite;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Integration.Archive;
 
@@ -480,7 +481,7 @@ public sealed class PointInTimeTests : IDisposable
             () => _cluster,
             i => _overruled.TryGetValue(i.Value, out var o) ? o : null,
             i => _set.FingerprintAt(i.Value),
-            new ManualTime()
+            new FakeTimeProvider()
         );
     }
 

@@ -16,7 +16,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
 
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-schedule-");
-    private readonly ManualTime _time = new();
+    private readonly TimerCountingTime _time = new(new(2026, 11, 28, 15, 59, 14, TimeSpan.Zero));
     private readonly FakeLogger<BackupSchedule> _notes = new();
     private readonly List<long> _pruned = [];
     private readonly List<BackupSchedule> _started = [];

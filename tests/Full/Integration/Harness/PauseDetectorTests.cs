@@ -1,12 +1,12 @@
 using DistDb.Tests.Harness.Soak;
-using DistDb.Tests.Support;
+using Microsoft.Extensions.Time.Testing;
 
 namespace DistDb.Tests.Integration.Harness;
 
 /// <summary>Which pauses of writes make a soak run fail.</summary>
 public sealed class PauseDetectorTests
 {
-    private readonly ManualTime _time = new();
+    private readonly FakeTimeProvider _time = new();
     private readonly PauseDetector _pauses;
 
     public PauseDetectorTests()
@@ -16,7 +16,7 @@ public sealed class PauseDetectorTests
     }
 
     private IEnumerable<(double Start, double Duration)> TooLong =>
-        _pauses.TooLong.Select(p => ((p.Start - ManualTime.Start).TotalSeconds, p.Duration.TotalSeconds));
+        _pauses.TooLong.Select(p => ((p.Start - _time.Start).TotalSeconds, p.Duration.TotalSeconds));
 
     [Fact]
     public void Each_pause_above_the_limit_is_reported_with_its_time()
@@ -77,7 +77,7 @@ public sealed class PauseDetectorTests
         Pass(4);
         _pauses.SetFaults([]);
         _pauses.WriteDone();
-        _pauses.TooLong.Single().ToString().Should().Be("4.00 s from 2026-11-28T15:59:14.0000000Z (cut, kill)");
+        _pauses.TooLong.Single().ToString().Should().Be("4.00 s from 2000-01-01T00:00:00.0000000Z (cut, kill)");
     }
 
     private void Pass(int seconds) => _time.Advance(TimeSpan.FromSeconds(seconds));

@@ -6,7 +6,7 @@ namespace DistDb.Tests.Integration.ObjectStorage;
 /// <summary>Locks between nodes that share an object store.</summary>
 public sealed class ObjectLockTests : IAsyncLifetime
 {
-    private readonly ManualTime _time = new();
+    private readonly TimerCountingTime _time = new(new(2026, 11, 28, 15, 59, 14, TimeSpan.Zero));
     private FakeObjectStore _server = null!;
     private ObjectStore _store = null!;
 
