@@ -5,6 +5,8 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
+using DistDb.Node.Replication.Transfers;
 
 namespace DistDb.Master;
 
@@ -19,7 +21,12 @@ namespace DistDb.Master;
 internal sealed partial class ClusterRestore(
     ClusterRestoreOptions options,
     LogArchiveOptions? archive,
-    ClusterNode node,
+    ClusterTopology topology,
+    LocalDatabases local,
+    TransferFolder transferFolder,
+    DatabaseLoader loader,
+    NodeReadiness readiness,
+    TokenDirectory directory,
     ILogger<ClusterRestore> logger
 ) : BackgroundService
 {
@@ -37,12 +44,12 @@ internal sealed partial class ClusterRestore(
         var retryInterval = TimeSpan.FromSeconds(1);
         try
         {
-            while (node.AwaitsRestore)
+            while (readiness.AwaitsRestore)
             {
                 // Check again: a node that has just caught up may have learned that the cluster is not new.
                 // The token in the settings is added only to a cluster without tokens, so it must come before those of the backup.
-                var isDue = node.IsUpToDate && node.Master == node.Id && node.AwaitsRestore && !node.AwaitsFirstToken;
-                if (isDue && await TryRestoreAsync(stoppingToken).ConfigureAwait(false) is { } reason && node.AwaitsRestore)
+                var isDue = readiness.IsUpToDate && topology.Master == topology.Self && readiness.AwaitsRestore && !directory.AwaitsFirst;
+                if (isDue && await TryRestoreAsync(stoppingToken).ConfigureAwait(false) is { } reason && readiness.AwaitsRestore)
                 {
                     LogFailed(options.Source, reason.TrimEnd('.'), retryInterval);
                     await Task.Delay(retryInterval, stoppingToken).ConfigureAwait(false);
@@ -65,7 +72,7 @@ internal sealed partial class ClusterRestore(
     {
         try
         {
-            var folder = Directory.CreateDirectory(Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n")));
+            var folder = Directory.CreateDirectory(Path.Combine(transferFolder.Path, Guid.NewGuid().ToString("n")));
             try
             {
                 return await RestoreAsync(folder.FullName, cancellationToken).ConfigureAwait(false);
@@ -117,7 +124,7 @@ internal sealed partial class ClusterRestore(
         {
             var backup = Describe(path);
             List<string> warnings = [];
-            if (ImportedFile.Prepare(path, backup.ForeignKeys, node.Extensions, warnings, cancellationToken) is { } refusal)
+            if (ImportedFile.Prepare(path, backup.ForeignKeys, local.Extensions, warnings, cancellationToken) is { } refusal)
             {
                 failures.Add((backup.Database, refusal.Detail));
                 continue;
@@ -136,8 +143,7 @@ internal sealed partial class ClusterRestore(
         failures.ForEach(f => LogOmitted(f.Database, f.Reason.TrimEnd('.'), source.Location));
         var tokens = TokenFile.Read(folder);
         if (
-            await node.Transfers.LoadClusterAsync(backups, folder, tokens ?? TokenSet.Empty, cancellationToken).ConfigureAwait(false) is
-            { } failure
+            await loader.LoadClusterAsync(backups, folder, tokens ?? TokenSet.Empty, cancellationToken).ConfigureAwait(false) is { } failure
         )
         {
             return failure.Detail;
@@ -180,7 +186,7 @@ internal sealed partial class ClusterRestore(
             only: null,
             [archive.Target],
             Target,
-            node.Extensions,
+            local.Extensions,
             options.Keys,
             progress: null,
             cancellationToken

@@ -8,17 +8,17 @@ namespace DistDb.Master;
 /// possibly outdated view. The leader makes the final decision from the replicated state when it executes the write;
 /// SQLite determines during prepare whether a statement changes the schema.
 /// </summary>
-internal sealed class SchemaGate(ClusterNode node)
+internal sealed class SchemaGate(ClusterTopology topology)
 {
     /// <summary>Whether this node believes that a client may change the schema here.</summary>
     /// <param name="client">The client's address, or <see cref="ClientAddress.Application"/>.</param>
-    public bool IsOpenTo(string client) => node.SchemaPolicy.Allows(client, IsMaster);
+    public bool IsOpenTo(string client) => topology.SchemaPolicy.Allows(client, IsMaster);
 
     /// <summary>Whether this node believes that it is the master, which alone can restore databases.</summary>
-    public bool IsMaster => node.Master == node.Id;
+    public bool IsMaster => topology.Master == topology.Self;
 
     /// <summary>The master's base address.</summary>
-    public string MasterAddress => node.AddressOf(node.Master);
+    public string MasterAddress => topology.AddressOf(topology.Master);
 
     /// <summary>Adds the master's address if the leader has rejected a schema change. Returns other errors as they are.</summary>
     public Failure Explain(Failure failure) =>
@@ -29,7 +29,7 @@ internal sealed class SchemaGate(ClusterNode node)
     public Failure Refusal(string? advice = null) =>
         new(
             FailureCode.NotMaster,
-            $"Only the master may change the schema: node {node.Master} at {MasterAddress}. "
+            $"Only the master may change the schema: node {topology.Master} at {MasterAddress}. "
                 + $"Nothing was done; {advice ?? "send the statement there"}. "
                 + "To let every node forward schema changes, run: distdb settings --schema-changes forward"
         );

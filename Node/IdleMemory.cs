@@ -1,4 +1,3 @@
-using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 
 namespace DistDb.Node;
@@ -7,7 +6,7 @@ namespace DistDb.Node;
 /// Releases unused memory of an idle node. The garbage collector runs only when memory is allocated, so an idle node would permanently keep
 /// the garbage of its last large requests, which is more than ten times their size.
 /// </summary>
-internal sealed class IdleMemory(ClusterNode node) : BackgroundService
+internal sealed class IdleMemory(ClusterTopology topology) : BackgroundService
 {
     // A node counts as idle if it allocates less than this between two checks, in bytes. Without clients, it allocates a tenth of it.
     private const long QuietBytesMax = 16 << 20;
@@ -18,7 +17,7 @@ internal sealed class IdleMemory(ClusterNode node) : BackgroundService
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(10);
 
     // The collection pauses the process for 0.1 to 0.3 seconds, which is long enough for followers to start an election.
-    private bool MayPause => node.Role != Role.Leader || node.Peers.Count == 0;
+    private bool MayPause => topology.Leader != topology.Self || topology.Peers.Count == 0;
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {

@@ -22,6 +22,10 @@ using DistDb.Node.ObjectStorage;
 using DistDb.Node.Platform;
 using DistDb.Node.Recovery;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Status;
+using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Tls;
@@ -185,7 +189,7 @@ internal static partial class NodeHost
     /// </summary>
     private static void PrepareToRejoin(NodeSettings settings, ClusterNode node, ILogger logger)
     {
-        if (settings.StatefulSet is not null && node.WasRemoved && !settings.Location.IsInitial)
+        if (settings.StatefulSet is not null && node.Members.WasRemoved && !settings.Location.IsInitial)
         {
             var quarantine = Quarantine.Begin(new(settings.Location.DataFolder, node.Id), DateTimeOffset.UtcNow);
             LogWillRejoin(logger, quarantine);
@@ -203,12 +207,12 @@ internal static partial class NodeHost
             return;
         }
 
-        while (node.AwaitsFirstToken && !shutdown.IsCompleted)
+        while (node.Tokens.AwaitsFirst && !shutdown.IsCompleted)
         {
             await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
         }
 
-        if (node.Tokens?.Find(BearerToken.HashOf(token)) is not null)
+        if (node.Tokens.Current?.Find(BearerToken.HashOf(token)) is not null)
         {
             await Console.Error.WriteLineAsync($"The admin token is shown only once; store it safely: {token}").ConfigureAwait(false);
         }
@@ -241,8 +245,8 @@ internal static partial class NodeHost
     private static void RequireTokens(NodeSettings settings, ClusterNode node)
     {
         // A generated token would lock out the clients of other nodes without notice.
-        var hasToken = settings.Secrets.InitialToken is not null && (!settings.Secrets.IsTokenGenerated || node.Peers.Count == 0);
-        if (!settings.Location.IsLoopback && !hasToken && node.FoundNoTokens)
+        var hasToken = settings.Secrets.InitialToken is not null && (!settings.Secrets.IsTokenGenerated || node.Topology.Peers.Count == 0);
+        if (!settings.Location.IsLoopback && !hasToken && node.Tokens.FoundNone)
         {
             throw new SettingsException(
                 $"Listening on \"{settings.Location.Host}\" is not allowed, because the cluster has no tokens and everyone "
@@ -257,7 +261,7 @@ internal static partial class NodeHost
     /// </summary>
     internal static void RequireNoVote(NodeSettings settings, ClusterNode node)
     {
-        if (settings.IsReadReplica && node.Membership.IsVoter(node.Id))
+        if (settings.IsReadReplica && node.Topology.Membership.IsVoter(node.Id))
         {
             throw new SettingsException(
                 $"Node {node.Id} is a voter of its cluster, so it cannot start as a read replica. Nothing was changed. Start it as before; "
@@ -338,9 +342,9 @@ internal static partial class NodeHost
 
         Use<AccessControl>(app, access => access.InvokeAsync);
         app.Use(RequestErrors.InvokeAsync);
-        Use<ClusterNode>(app, node => (context, next) =>
+        Use<ClusterTopology>(app, topology => (context, next) =>
             {
-                AnswerHeaders.NameLeader(context, node.Id, node.Leader);
+                AnswerHeaders.NameLeader(context, topology.Self, topology.Leader);
                 return next(context);
             });
         CallEndpoint.Map(app);
@@ -497,8 +501,7 @@ internal static partial class NodeHost
             provider.GetRequiredService<ILogger<ClusterNode>>(),
             provider.GetRequiredService<MetricStore>().Instruments
         ));
-        services.AddSingleton(provider => provider.GetRequiredService<ClusterNode>().Reads);
-        services.AddSingleton(provider => provider.GetRequiredService<ClusterNode>().Writes);
+        AddParts(services);
         services.AddSingleton<ClusterOrigins>();
         services.AddSingleton<BrowserGuard>();
         services.AddSingleton(provider => new ConnectionLimit(
@@ -507,7 +510,8 @@ internal static partial class NodeHost
             provider.GetRequiredService<ILogger<ConnectionLimit>>()
         ));
         services.AddSingleton(provider => new AccessControl(
-            provider.GetRequiredService<ClusterNode>(),
+            provider.GetRequiredService<Authority>(),
+            provider.GetRequiredService<TokenDirectory>(),
             provider.GetRequiredService<BrowserGuard>(),
             provider.GetRequiredService<ConnectionLimit>(),
             provider.GetRequiredService<TokenUses>(),
@@ -525,14 +529,20 @@ internal static partial class NodeHost
         services.AddSingleton<TransactionEndpoints>();
         services.AddSingleton(settings.Http);
         services.AddSingleton<CallService>();
+        services.AddSingleton<CallAdmission>();
         services.AddSingleton<CallEndpoint>();
         services.AddSingleton(provider => new StreamTokenSigner(SecretsOf(provider)));
+        services.AddSingleton(settings.Replication.Transactions);
+        services.AddSingleton<HranaBackend>();
+        services.AddSingleton<BackupEndpoints>();
         services.AddSingleton<StreamStore>();
         services.AddSingleton<StreamOwnerProxy>();
         services.AddSingleton<ClusterPoll>();
         HealthEndpoints.AddChecks(services);
         services.AddSingleton(provider => new MachineMonitor(
-            provider.GetRequiredService<ClusterNode>(),
+            provider.GetRequiredService<LocalDatabases>(),
+            provider.GetRequiredService<NodeMonitor>(),
+            provider.GetRequiredService<TokenDirectory>(),
             CertificateExpiryOf(provider.GetRequiredService<TlsStore>()),
             provider.GetRequiredService<MetricStore>().Instruments,
             settings.DescribeMachine(),
@@ -544,7 +554,11 @@ internal static partial class NodeHost
         services.AddSingleton(provider => new StoredBackups(
             settings.Backups,
             settings.Replication.Log.Archive,
-            provider.GetRequiredService<ClusterNode>()
+            provider.GetRequiredService<ClusterTopology>(),
+            provider.GetRequiredService<RequestTimeouts>(),
+            provider.GetRequiredService<LocalDatabases>(),
+            provider.GetRequiredService<ReadBarrier>(),
+            provider.GetRequiredService<NodeMonitor>()
         ));
         services.AddCors();
         services.AddSingleton<DatabaseCatalog>();
@@ -568,7 +582,11 @@ internal static partial class NodeHost
             services.AddHostedService(provider => new ClusterRestore(
                 restore,
                 settings.Replication.Log.Archive,
-                provider.GetRequiredService<ClusterNode>(),
+            provider.GetRequiredService<ClusterTopology>(),
+            provider.GetRequiredService<LocalDatabases>(),
+            provider.GetRequiredService<TransferFolder>(),
+            provider.GetRequiredService<DatabaseLoader>(),
+            provider.GetRequiredService<NodeReadiness>(),
                 provider.GetRequiredService<ILogger<ClusterRestore>>()
             ));
         }
@@ -581,13 +599,44 @@ internal static partial class NodeHost
         services.AddHostedService<OrderlyStop>();
     }
 
+    /// <summary>Offers the parts of the node to the endpoints. The first use of any part opens the node's files.</summary>
+    private static void AddParts(IServiceCollection services)
+    {
+        Add(node => node.Topology);
+        Add(node => node.Timeouts);
+        Add(node => node.Databases);
+        Add(node => node.Position);
+        Add(node => node.Authority);
+        Add(node => node.Barrier);
+        Add(node => node.Reads);
+        Add(node => node.Changes);
+        Add(node => node.Recorder);
+        Add(node => node.Writes);
+        Add(node => node.Transactions);
+        Add(node => node.Offline);
+        Add(node => node.Tokens);
+        Add(node => node.Members);
+        Add(node => node.Verifications);
+        Add(node => node.TransferFolder);
+        Add(node => node.Backups);
+        Add(node => node.Loader);
+        Add(node => node.Templates);
+        Add(node => node.Moves);
+        Add(node => node.Readiness);
+        Add(node => node.Activity);
+        Add(node => node.Monitor);
+
+        void Add<T>(Func<ClusterNode, T> select)
+            where T : class => services.AddSingleton(provider => select(provider.GetRequiredService<ClusterNode>()));
+    }
+
     /// <summary>Must not need the container, because an application's exporter may read gauges after the node was disposed.</summary>
     private static Func<DateTimeOffset?> CertificateExpiryOf(TlsStore tls) => () => tls.Current.Certificate?.NotAfter.ToUniversalTime();
 
     private static Func<TokenSet?> TokensOf(IServiceProvider provider)
     {
-        var node = provider.GetRequiredService<ClusterNode>();
-        return () => node.Tokens;
+        var tokens = provider.GetRequiredService<TokenDirectory>();
+        return () => tokens.Current;
     }
 
     private static Func<IReadOnlyList<byte[]>> SecretsOf(IServiceProvider provider)
@@ -604,22 +653,22 @@ internal static partial class NodeHost
             ObjectLocation.TryParse(options.Target) is { } location
                 ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System), options.Keys)
                 : new BackupFolder(options.Target, options.Keys),
-            () => node.ClusterId,
-            () => node.IsReady,
-            (folder, token) => BackupWriter.CollectAsync(node, isStrong: true, folder, token),
-            node.Transfers.Folder,
+            () => node.Topology.ClusterId,
+            () => node.Readiness.IsReady,
+            (folder, token) => BackupWriter.CollectAsync(node.Backups, isStrong: true, folder, token),
+            node.TransferFolder.Path,
             TimeProvider.System,
             provider.GetRequiredService<ILogger<BackupSchedule>>()
         )
         {
-            AwaitsRestore = () => node.AwaitsRestore,
+            AwaitsRestore = () => node.Readiness.AwaitsRestore,
             PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null,
         };
 
         async Task PruneAsync(long index, CancellationToken cancellationToken)
         {
             using var files = new ArchiveFiles(archive);
-            await files.DeleteBeforeAsync(node.ClusterId, index, cancellationToken).ConfigureAwait(false);
+            await files.DeleteBeforeAsync(node.Topology.ClusterId, index, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -644,7 +693,7 @@ internal static partial class NodeHost
     private static IEnumerable<string> Banner(NodeSettings settings, ClusterNode node, AccessMode mode)
     {
         var (location, secrets) = (settings.Location, settings.Secrets);
-        yield return $"DistDb {BuildVersion.Current}, node {location.Id} of {location.Nodes.Count}; SQLite {node.SqliteVersion}";
+        yield return $"DistDb {BuildVersion.Current}, node {location.Id} of {location.Nodes.Count}; SQLite {node.Databases.SqliteVersion}";
         foreach (var line in settings.Describe())
         {
             yield return line;
@@ -654,7 +703,7 @@ internal static partial class NodeHost
         {
             AccessMode.Open or AccessMode.Unknown =>
                 "open        the cluster has no tokens, so all users of this machine can read and write",
-            AccessMode.ByToken => $"clients     token required; the cluster has {node.Tokens!.All.Count}",
+            AccessMode.ByToken => $"clients     token required; the cluster has {node.Tokens.Current!.All.Count}",
             _ when secrets.IsTokenGenerated => "clients     token required; if the cluster has none, a new one is printed",
             _ when secrets.InitialToken is not null =>
                 "clients     token required; if the cluster has none, the one in the settings is added as \"initial\"",
@@ -663,7 +712,7 @@ internal static partial class NodeHost
         if (
             mode == AccessMode.ByToken
             && secrets is { InitialToken: { } given, IsTokenGenerated: false }
-            && node.Tokens!.Find(BearerToken.HashOf(given)) is null
+            && node.Tokens.Current!.Find(BearerToken.HashOf(given)) is null
         )
         {
             yield return $"ignored     the token in {secrets.InitialTokenSource}: the cluster has other tokens";

@@ -42,16 +42,19 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
             return false;
         }
 
-        return node.Master != node.Id || await RunStepAsync(TransferMasterRoleAsync).ConfigureAwait(false);
+        return node.Topology.Master != node.Id || await RunStepAsync(TransferMasterRoleAsync).ConfigureAwait(false);
     }
 
     /// <summary>Removes the node. Call it after the last request of a client.</summary>
-    public Task LeaveAsync() => RunStepAsync(node.LeaveAsync);
+    public Task LeaveAsync() => RunStepAsync(node.Members.LeaveAsync);
 
     private async Task<Failure?> TransferMasterRoleAsync(CancellationToken cancellationToken)
     {
         // The lowest id is the last one to leave.
-        var successor = node.Membership.Voters.Where(id => id != node.Id && node.ViewOf(id).Link.IsReachable).DefaultIfEmpty().Min();
+        var successor = node
+            .Topology.Membership.Voters.Where(id => id != node.Id && node.Topology.ViewOf(id).Link.IsReachable)
+            .DefaultIfEmpty()
+            .Min();
         var result = await node
             .Writes.SubmitAsync(new PromoteOperation(successor.Value), Caller.Node, cancellationToken)
             .ConfigureAwait(false);

@@ -56,7 +56,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     }
 
     /// <summary>Whether the node can serve requests.</summary>
-    public bool IsReady => Running is { IsReady: true };
+    public bool IsReady => Running is { Readiness.IsReady: true };
 
     /// <summary>Whether the node has stopped because of an error. The log contains the reason.</summary>
     public bool HasFailed => Cluster is { HasFailed: true };
@@ -191,13 +191,13 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     internal async Task OpenAsync(CancellationToken cancellationToken)
     {
         _ = await StartOrFindAsync(cancellationToken).ConfigureAwait(false);
-        while (Running is { IsReady: false } node && (node.AwaitsRestore || IsAlone(node)))
+        while (Running is { Readiness.IsReady: false } node && (node.Readiness.AwaitsRestore || IsAlone(node)))
         {
             await Task.Delay(_pollInterval, cancellationToken).ConfigureAwait(false);
         }
 
         bool IsAlone(ClusterNode node) =>
-            node.Peers.Count == 0 && _options.Value is { Temporary: true } or { Nodes.Count: <= 1, Join.Count: 0 };
+            node.Topology.Peers.Count == 0 && _options.Value is { Temporary: true } or { Nodes.Count: <= 1, Join.Count: 0 };
     }
 
     /// <summary>

@@ -30,7 +30,7 @@ internal sealed class LocalTransport(DistDbNode owner, Uri address, ICallTranspo
         try
         {
             var bytes = call.Statements.Sum(statement => statement.Sql.Length + WriteSize.Of(statement.Values));
-            direct = new(server, endpoint.Admit(ClientAccess.Application, shownToken: null, bytes), owner.Stopping);
+            direct = new(server, endpoint.Admission.Admit(ClientAccess.Application, shownToken: null, bytes), owner.Stopping);
         }
         catch (RequestRejectedException e)
         {

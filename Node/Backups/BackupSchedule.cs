@@ -1,6 +1,5 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Backups;

@@ -4,7 +4,7 @@ using System.Text;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transfers;
 
 namespace DistDb.Node.Backups;
 
@@ -41,13 +41,13 @@ internal sealed class BackupWriter
     /// <exception cref="StorageFailedException">The disk failed or is full.</exception>
     /// <exception cref="IOException">The disk failed or is full.</exception>
     public static async Task<(BackupWriter? Archive, Failure? Failure)> CollectAsync(
-        ClusterNode node,
+        DatabaseBackups backups,
         bool isStrong,
         string folder,
         CancellationToken cancellationToken
     )
     {
-        var (made, failure) = await node.Transfers.BackUpAsync(name: null, isStrong, folder, cancellationToken).ConfigureAwait(false);
+        var (made, failure) = await backups.BackUpAsync(name: null, isStrong, folder, cancellationToken).ConfigureAwait(false);
         return failure is null ? (await OfAsync(made, folder, cancellationToken).ConfigureAwait(false), null) : (null, failure);
     }
 

@@ -6,6 +6,7 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Backups;
@@ -13,7 +14,15 @@ namespace DistDb.Node.Backups;
 /// <summary>Reads this node's scheduled backups and log archive for clients, which cannot choose other locations. Thread safe.</summary>
 /// <param name="schedule">The node's scheduled backups; null for none.</param>
 /// <param name="archive">The node's log archive; null for none.</param>
-internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveOptions? archive, ClusterNode node)
+internal sealed class StoredBackups(
+    BackupScheduleOptions? schedule,
+    LogArchiveOptions? archive,
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
+    LocalDatabases local,
+    ReadBarrier barrier,
+    NodeMonitor monitor
+)
 {
     /// <summary>The backups, oldest first; or why they cannot be listed.</summary>
     public async Task<(IReadOnlyList<BackupName> Backups, Failure? Failure)> ListAsync(CancellationToken cancellation)
@@ -59,7 +68,10 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
         if (schedule is null || (target is not null && archive is null))
         {
             var option = schedule is null ? "--backup-to" : "--archive";
-            return Refuse(FailureCode.Conflict, $"The master, node {node.Id}, was started without {option}. Add it, or use distdb restore");
+            return Refuse(
+                FailureCode.Conflict,
+                $"The master, node {topology.Self}, was started without {option}. Add it, or use distdb restore"
+            );
         }
 
         try
@@ -142,18 +154,18 @@ internal sealed class StoredBackups(BackupScheduleOptions? schedule, LogArchiveO
     )
     {
         // A majority confirms where the log ends, so that a time after the last write can be restored at once.
-        var nowMs = node.Time.GetUtcNow().ToUnixTimeMilliseconds();
-        var deadline = node.Time.DeadlineAfter(node.RequestTimeout);
-        if (await node.Barrier.WaitAsync(null, new(true), deadline, cancellation).ConfigureAwait(false) is { } failure)
+        var nowMs = timeouts.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        var deadline = timeouts.NewDeadline();
+        if (await barrier.WaitAsync(null, new(true), deadline, cancellation).ConfigureAwait(false) is { } failure)
         {
             return failure;
         }
 
-        var end = new LogEnd(node.ClusterId, node.CommitIndex.Value, nowMs);
+        var end = new LogEnd(topology.ClusterId, monitor.View.CommitIndex.Value, nowMs);
         var point = target.TimeMs is null ? target : target with { CurrentEnd = end };
         var report = await Task.Run(
                 () =>
-                    PointInTime.RollForward(folder, database, [archive!.Target], point, node.Extensions, archive.Keys, null, cancellation),
+                    PointInTime.RollForward(folder, database, [archive!.Target], point, local.Extensions, archive.Keys, null, cancellation),
                 cancellation
             )
             .ConfigureAwait(false);

@@ -26,7 +26,10 @@ internal sealed class ContentPinner(
     /// <param name="atEntry">Called while no lane can pass the snapshot's entry, perhaps repeatedly. It must be quick.</param>
     /// <returns>Null if this node is too far behind, or its files are being replaced.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async Task<PinnedDatabases?> PinAsync(string? name, LogIndex minIndex, CancellationToken cancellationToken,
+    public async Task<PinnedDatabases?> PinAsync(
+        string? name,
+        LogIndex minIndex,
+        CancellationToken cancellationToken,
         Action? atEntry = null
     )
     {

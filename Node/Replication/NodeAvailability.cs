@@ -50,6 +50,9 @@ internal sealed class NodeAvailability(
     /// <inheritdoc cref="NodeState.IsStopping"/>
     public bool IsStopping => state.IsStopping;
 
+    /// <inheritdoc cref="NodeState.HasFailed"/>
+    public bool HasFailed => state.HasFailed;
+
     public CancellationToken Stopped => state.Stopping;
 
     /// <summary>Whether two voters are committed, and no learner that the other one could have promoted without this node.</summary>

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -8,7 +9,8 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication;
 
 /// <summary>Connects the parts for offline writes with each other and with the replica (ADR 39). Thread safe.</summary>
-internal sealed class OfflineService : IOfflineHost, IDisposable
+[SuppressMessage("Design", "CA1001", Justification = "ClusterNode disposes the copies after its loops; the container would do it earlier.")]
+internal sealed class OfflineService : IOfflineHost
 {
     private readonly Replica _replica;
     private readonly WriteService _writes;
@@ -70,8 +72,6 @@ internal sealed class OfflineService : IOfflineHost, IDisposable
         _submitter.Sweep();
         Copies.Sweep(Writer.IsCutOff, database => _replica.Health.CanServe(database) && !_replica.Disks.Room.IsStalled);
     }
-
-    public void Dispose() => Copies.Dispose();
 
     ulong IOfflineHost.CreateSeed() => _seeds.Next();
 

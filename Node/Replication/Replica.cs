@@ -47,6 +47,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         (Id, _options, _transport, _logger) = (folder.Node, options, transport, logger);
         _leadershipReporter = new(instruments, logger);
         var (runtime, time) = (options.Runtime, options.Runtime.Time);
+        Timeouts = new(options.RequestTimeout, options.RequestTimeoutMax, time);
         Position = new(runtime);
         Staleness = new(Position, time);
         try
@@ -74,6 +75,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             Raft = new(core, Log, transport, options, Preference, this);
             var applied = new AppliedState(Databases);
             applied.ClusterIdChanged += Raft.SetClusterId;
+            Topology = new(cluster.IsReadReplica, Directory, Raft, applied, transport, Reports);
             Availability = new(Id, State, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () =>
                 applied.Rules.Phase
             );
@@ -288,6 +290,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public NodeState State { get; } = new();
 
+    public RequestTimeouts Timeouts { get; }
+
     public NodeFiles Files { get; }
 
     public Outbox Outbox { get; }
@@ -309,6 +313,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     public DiskMonitor Disks { get; }
 
     public RaftLoop Raft { get; }
+
+    public ClusterTopology Topology { get; }
 
     public NodeAvailability Availability { get; }
 

@@ -2,7 +2,6 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 
@@ -10,12 +9,11 @@ namespace DistDb.Node.Replication;
 
 /// <summary>The clients' tokens, and the initial one from the node's settings. Thread safe.</summary>
 internal sealed partial class TokenDirectory(
-    TimeSpan requestTimeout,
     TimeProvider time,
     ClusterSettings cluster,
-    WriteWorkers writes,
+    AppliedState applied,
+    StartupCatchUp catchUp,
     WriteService writer,
-    ReadBarrier barrier,
     RaftLoop raft,
     HealthMonitor health,
     NodeAvailability availability,
@@ -26,22 +24,16 @@ internal sealed partial class TokenDirectory(
     private const string InitialTokenName = "initial";
 
     private Task? _initialToken;
-    private Task? _catchUp;
-    private volatile bool _hasTokens;
-    private volatile bool _hasCaughtUp;
-
-    /// <summary>Whether this node has applied everything that was acknowledged when it started.</summary>
-    public bool HasCaughtUp => _hasCaughtUp;
 
     /// <summary>
     /// All tokens as of the last committed entry. While the data is being replaced, the previous ones. Null if unknown: the node has no
     /// usable data, or found no tokens and must first catch up with the other nodes, which may have some.
     /// </summary>
     public TokenSet? Current =>
-        writes.Applied.Rules.Tokens is { } tokens && (tokens.All.Count > 0 || (availability.IsMember && _hasTokens)) ? tokens : null;
+        applied.Rules.Tokens is { } tokens && (tokens.All.Count > 0 || (availability.IsMember && catchUp.HasTokens)) ? tokens : null;
 
     /// <summary>Whether the data that this node started with has no tokens.</summary>
-    public bool FoundNone => writes.Applied.Rules.Tokens is { All.Count: 0 };
+    public bool FoundNone => applied.Rules.Tokens is { All.Count: 0 };
 
     /// <summary>The time that decides whether a token has expired.</summary>
     public DateTimeOffset Now => time.GetUtcNow();
@@ -60,42 +52,8 @@ internal sealed partial class TokenDirectory(
             ? new WriteResult.NotDone(refusal)
             : await writer.SubmitAsync(operation, caller, cancellationToken);
 
-    /// <summary>Called every few dozen milliseconds.</summary>
+    /// <summary>Proposes the initial token until there is one. If several nodes do, the first in the log wins. Called regularly.</summary>
     public void Sweep()
-    {
-        SweepCatchUp();
-        SweepInitialToken();
-    }
-
-    /// <summary>After a start, finds out when this node has applied everything that was acknowledged at that time.</summary>
-    private void SweepCatchUp()
-    {
-        if (
-            !_hasCaughtUp
-            && availability.IsMember
-            && raft.Leadership.Leader is not null
-            && health.CanServe(DatabaseName.Cluster)
-            && _catchUp is null or { IsCompleted: true }
-        )
-        {
-            _catchUp = CatchUpAsync().LogFailureAsync(logger, "Catching up after the start");
-        }
-    }
-
-    private async Task CatchUpAsync()
-    {
-        // The tokens must not wait for a long write.
-        _hasTokens = _hasTokens || await ReachAsync(DatabaseName.Cluster);
-
-        // A lane that waits for the voters' decision must not keep the node from serving the other databases.
-        _hasCaughtUp = _hasTokens && (health.Files.Values.Any(file => file.Divergence is not null) || await ReachAsync(lane: null));
-
-        async Task<bool> ReachAsync(string? lane) =>
-            await barrier.CatchUpAsync(lane, time.DeadlineAfter(requestTimeout), CancellationToken.None) is null;
-    }
-
-    /// <summary>Proposes the initial token until there is one. If several nodes do, the first in the log wins.</summary>
-    private void SweepInitialToken()
     {
         if (
             cluster.InitialTokenHash is not { } hash

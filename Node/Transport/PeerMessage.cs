@@ -44,7 +44,9 @@ internal sealed record ForwardedWrite(
     /// <summary>Whether its client does not wait for the result, and so needs no rows.</summary>
     public bool IsDetached { get; init; }
 
-    /// <summary>The sequence number of the origin's detached write that the leader must have received before this one; 0 for none.</summary>
+    /// <summary>
+    /// The sequence number of the origin's detached write that the leader must have received before this one; 0 for none.
+    /// </summary>
     public long Predecessor { get; init; }
 
     /// <summary>Whether its node still waits for earlier writes.</summary>

@@ -233,10 +233,13 @@ internal static class PeerMessageCodec
     /// <summary>The term of the <see cref="AppendEntries"/> that an incomplete frame begins with; null for other messages.</summary>
     /// <exception cref="InvalidDataException">The bytes are damaged.</exception>
     public static Term? PeekEntriesTerm(ReadOnlySpan<byte> frame) =>
-        frame is [(byte)MessageKind.AppendEntries, .. { Length: >= IntegerBytesMax } rest] ? new Term(new WireReader(rest).ReadSigned()) : null;
+        frame is [(byte)MessageKind.AppendEntries, .. { Length: >= IntegerBytesMax } rest]
+            ? new Term(new WireReader(rest).ReadSigned())
+            : null;
 
     /// <summary>Whether an incomplete frame begins with a <see cref="SnapshotOffer"/> or <see cref="SnapshotChunk"/>.</summary>
-    public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) => frame is [(byte)MessageKind.SnapshotOffer or (byte)MessageKind.SnapshotChunk, ..];
+    public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) =>
+        frame is [(byte)MessageKind.SnapshotOffer or (byte)MessageKind.SnapshotChunk, ..];
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
@@ -687,7 +690,14 @@ internal static class PeerMessageCodec
             MessageKind.ReadIndexRequest => new ReadIndexRequest(from, to, term, reader.ReadSigned()),
             MessageKind.ReadIndexResponse => new ReadIndexResponse(from, to, term, reader.ReadSigned(), ReadIndex(ref reader)),
             MessageKind.TimeoutNow => new TimeoutNow(from, to, term),
-            MessageKind.InstallSnapshot => new InstallSnapshot(from, to, term, ReadIndex(ref reader), new(reader.ReadSigned()), reader.ReadSigned()),
+            MessageKind.InstallSnapshot => new InstallSnapshot(
+                from,
+                to,
+                term,
+                ReadIndex(ref reader),
+                new(reader.ReadSigned()),
+                reader.ReadSigned()
+            ),
             MessageKind.Fetch => new Fetch(from, to, term, ReadIndex(ref reader)),
             MessageKind.FetchResponse => ReadFetchResponse(ref reader, from, to, term),
             _ => throw new InvalidDataException($"Unknown Raft message kind {kind}."),

@@ -29,7 +29,7 @@ public sealed class ArchiveTests : IDisposable
             }
         );
         await InsertAsync(cluster, "first", 30);
-        await cluster.UntilAsync(() => cluster[2].FirstLogIndex.Value > 1, "a node without an archive cuts its log");
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.FirstLogIndex.Value > 1, "a node without an archive cuts its log");
         await cluster.UntilAsync(
             () =>
                 cluster.Messages.Any(m =>
@@ -37,21 +37,24 @@ public sealed class ArchiveTests : IDisposable
                 ),
             "it is said"
         );
-        cluster[1].FirstLogIndex.Value.Should().Be(1);
-        cluster[1].ArchivedIndex!.Value.Value.Should().Be(0);
-        var (backups, failure) = await cluster[1].Transfers.BackUpAsync("main", isStrong: true, _place.FullName, default);
+        cluster[1].Monitor.View.FirstLogIndex.Value.Should().Be(1);
+        cluster[1].Monitor.View.ArchivedIndex!.Value.Value.Should().Be(0);
+        var (backups, failure) = await cluster[1].Backups.BackUpAsync("main", isStrong: true, _place.FullName, default);
         failure.Should().BeNull();
 
         File.Delete(Folder);
         await InsertAsync(cluster, "second", 15);
-        var point = cluster[0].AcknowledgedIndex;
+        var point = cluster[0].Position.Acknowledged;
         await InsertAsync(cluster, "third", 15);
-        await cluster.UntilAsync(() => cluster[1].ArchivedIndex >= point, "it is archived now");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.ArchivedIndex >= point, "it is archived now");
         await cluster.CrashAsync(1);
         await cluster.StartAsync(1);
         await InsertAsync(cluster, "fourth", 30);
-        await cluster.UntilAsync(() => cluster[1].ArchivedIndex >= cluster[0].AcknowledgedIndex, "it goes on after a restart");
-        for (var more = 0; cluster[1].FirstLogIndex.Value == 1; more++)
+        await cluster.UntilAsync(
+            () => cluster[1].Monitor.View.ArchivedIndex >= cluster[0].Position.Acknowledged,
+            "it goes on after a restart"
+        );
+        for (var more = 0; cluster[1].Monitor.View.FirstLogIndex.Value == 1; more++)
         {
             more.Should().BeLessThan(20, "the log is cut behind what is archived");
             await InsertAsync(cluster, $"more-{more}", 15);

@@ -17,11 +17,18 @@ public sealed class AvailabilityTests
     public async Task All_nodes_share_one_cluster_id()
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 5);
-        Enumerable.Range(0, 5).Select(n => cluster[n].ClusterId).Distinct().Should().ContainSingle().Which.Should().NotBe(Guid.Empty);
+        Enumerable
+            .Range(0, 5)
+            .Select(n => cluster[n].Topology.ClusterId)
+            .Distinct()
+            .Should()
+            .ContainSingle()
+            .Which.Should()
+            .NotBe(Guid.Empty);
         await cluster.ElectAsync(3);
         Done(await cluster.InsertAsync(4, "x"));
         await cluster.CheckAsync();
-        Enumerable.Range(0, 5).Select(n => cluster[n].ClusterId).Distinct().Should().ContainSingle();
+        Enumerable.Range(0, 5).Select(n => cluster[n].Topology.ClusterId).Distinct().Should().ContainSingle();
     }
 
     [Scenario]
@@ -51,7 +58,7 @@ public sealed class AvailabilityTests
         // Otherwise votes that are already on their way could still elect one.
         await cluster.UntilAsync(() => Leader(cluster) is not null, "there is a leader");
         cluster.Network.CutOff(0, 1, 2);
-        await cluster.UntilAsync(() => Enumerable.Range(0, 3).All(n => cluster[n].Leader is null), "there is no leader");
+        await cluster.UntilAsync(() => Enumerable.Range(0, 3).All(n => cluster[n].Topology.Leader is null), "there is no leader");
         var writes = Enumerable.Range(0, 3).Select(n => cluster.InsertAsync(n, $"x{n}")).ToArray();
         foreach (var write in writes)
         {
@@ -69,10 +76,13 @@ public sealed class AvailabilityTests
         await using var cluster = await ScenarioCluster.StartAsync(_ => Short);
         await cluster.UntilAsync(() => Leader(cluster) is not null, "there is a leader");
         var leader = Leader(cluster)!.Value;
-        var before = cluster[leader].LastLogIndex;
+        var before = cluster[leader].Monitor.View.LastLogIndex;
         cluster.Network.Drop(m => m.From == leader && HasEntries(m));
         var write = cluster.InsertAsync(leader, "x");
-        await cluster.UntilAsync(() => cluster[leader].LastLogIndex > before || write.IsCompleted, "the entry is in the leader's log");
+        await cluster.UntilAsync(
+            () => cluster[leader].Monitor.View.LastLogIndex > before || write.IsCompleted,
+            "the entry is in the leader's log"
+        );
         cluster.Network.CutOff(0, 1, 2);
         Failed(await write).Code.Should().Be(FailureCode.OutcomeUnknown);
         await cluster.CheckAsync();
@@ -186,7 +196,7 @@ public sealed class AvailabilityTests
         );
         await cluster.CrashAsync(1);
         await cluster[0].DrainAsync();
-        await cluster.UntilAsync(() => cluster[2].Role == Role.Leader, "the reachable node leads");
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.Role == Role.Leader, "the reachable node leads");
         Done(await cluster.InsertAsync(0, "x"));
         await cluster.StartAsync(1);
         await cluster.CheckAsync();
@@ -207,5 +217,5 @@ public sealed class AvailabilityTests
     }
 
     private static int? Leader(ScenarioCluster cluster) =>
-        Enumerable.Range(0, cluster.Size).Select(n => (int?)n).FirstOrDefault(n => cluster[n!.Value].Role == Role.Leader);
+        Enumerable.Range(0, cluster.Size).Select(n => (int?)n).FirstOrDefault(n => cluster[n!.Value].Monitor.View.Role == Role.Leader);
 }

@@ -19,15 +19,15 @@ public sealed class BatchTests
     public async Task Waiting_writes_share_log_entries()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[0].Counters;
+        var before = cluster[0].Monitor.View.Counters;
         foreach (var result in await Task.WhenAll(Enumerable.Range(0, 300).Select(i => cluster.InsertAsync(i % 3, $"x{i}"))))
         {
             Done(result);
         }
 
         // Another node may have applied the entry and responded before this one.
-        await cluster.UntilAsync(() => cluster[0].Counters.Writes - before.Writes >= 300, "node 0 has counted them all");
-        var after = cluster[0].Counters;
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Counters.Writes - before.Writes >= 300, "node 0 has counted them all");
+        var after = cluster[0].Monitor.View.Counters;
         (after.Writes - before.Writes).Should().Be(300);
         (after.Batches - before.Batches).Should().BeLessThan(150);
         await cluster.CheckAsync();
@@ -43,14 +43,14 @@ public sealed class BatchTests
         var forwarded = cluster.InsertAsync(1, "forwarded", k: 1);
         await gate.ForwardedAsync(1);
         await gate.PassOneAsync();
-        await cluster.UntilAsync(() => cluster[0].LastLogIndex == gate.Before + 2, "the batch is in the leader's log");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.LastLogIndex == gate.Before + 2, "the batch is in the leader's log");
         local.IsCompleted.Should().BeFalse("what it conflicts with is not committed");
         forwarded.IsCompleted.Should().BeFalse("what it conflicts with is not committed");
         gate.Open();
         Done(await good);
         Failed(await local).Code.Should().Be(FailureCode.Constraint);
         Failed(await forwarded).Code.Should().Be(FailureCode.Constraint);
-        cluster[0].CommitIndex.Should().Be(gate.Before + 2);
+        cluster[0].Monitor.View.CommitIndex.Should().Be(gate.Before + 2);
         await cluster.CheckAsync();
     }
 
@@ -66,7 +66,7 @@ public sealed class BatchTests
         );
         await gate.ForwardedAsync(1);
         await gate.PassOneAsync();
-        await cluster.UntilAsync(() => cluster[0].LastLogIndex == gate.Before + 2, "the batch is in the leader's log alone");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.LastLogIndex == gate.Before + 2, "the batch is in the leader's log alone");
         cluster.Network.CutOff(0);
         await cluster.ElectAsync(1);
         Done(await forwarded);
@@ -233,7 +233,7 @@ public sealed class BatchTests
         private Gate(ScenarioCluster cluster)
         {
             _cluster = cluster;
-            Before = cluster[0].LastLogIndex;
+            Before = cluster[0].Monitor.View.LastLogIndex;
             _first = cluster.Network.Hold(m => m.To == 0 && Accepts(m, Before));
         }
 
@@ -245,7 +245,7 @@ public sealed class BatchTests
             await cluster.SettleAsync();
             var gate = new Gate(cluster);
             _ = cluster.InsertAsync(0, "gate");
-            await cluster.UntilAsync(() => cluster[0].LastLogIndex > gate.Before, "the gate's entry is in the log");
+            await cluster.UntilAsync(() => cluster[0].Monitor.View.LastLogIndex > gate.Before, "the gate's entry is in the log");
             return gate;
         }
 
@@ -265,7 +265,7 @@ public sealed class BatchTests
         {
             _second = _cluster.Network.Hold(m => m.To == 0 && Accepts(m, Before.Next));
             _first.Release();
-            await _cluster.UntilAsync(() => _cluster[0].AcknowledgedIndex > Before, "the first entry is applied");
+            await _cluster.UntilAsync(() => _cluster[0].Position.Acknowledged > Before, "the first entry is applied");
         }
 
         public void Open() => _second!.Release();

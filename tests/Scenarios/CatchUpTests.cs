@@ -1,6 +1,5 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Recovery;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Writes;
@@ -112,7 +111,10 @@ public sealed class CatchUpTests
         var begun = cluster.Loop.Now;
 
         await cluster.ElectAsync(1);
-        await cluster.UntilAsync(() => cluster[2].AppliedIndex >= cluster[1].FirstLogIndex, "node 2 follows the log");
+        await cluster.UntilAsync(
+            () => cluster[2].Monitor.View.AppliedIndex >= cluster[1].Monitor.View.FirstLogIndex,
+            "node 2 follows the log"
+        );
 
         (cluster.Loop.Now - begun).Should().BeLessThan(TimeSpan.FromSeconds(1.5));
     }
@@ -128,7 +130,11 @@ public sealed class CatchUpTests
 
         await cluster.StartAsync(4);
 
-        await cluster.UntilAsync(() => cluster[4].AppliedIndex >= cluster[2].FirstLogIndex, "it follows the log", TimeSpan.FromSeconds(1));
+        await cluster.UntilAsync(
+            () => cluster[4].Monitor.View.AppliedIndex >= cluster[2].Monitor.View.FirstLogIndex,
+            "it follows the log",
+            TimeSpan.FromSeconds(1)
+        );
     }
 
     [Scenario]
@@ -153,7 +159,7 @@ public sealed class CatchUpTests
         }
 
         chunks.Release();
-        await cluster.UntilAsync(() => cluster[4] is { IsReady: true, Repair: null }, "node 4 has caught up");
+        await cluster.UntilAsync(() => cluster[4] is { Readiness.IsReady: true, Monitor.View.Repair: null }, "node 4 has caught up");
         Copied(cluster).Should().ContainSingle(name => name == "a");
     }
 
@@ -161,7 +167,7 @@ public sealed class CatchUpTests
     public async Task Nodes_are_not_ready_while_the_majority_waits_for_a_snapshot()
     {
         await using var cluster = await StartAsync();
-        await cluster.UntilAsync(() => cluster[2].IsReady, "node 2 has caught up once");
+        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady, "node 2 has caught up once");
         var entries = cluster.Network.Drop(letter => letter.To == 2);
         await OutrunAsync(cluster);
         var requests = cluster.Network.Drop(letter => letter.Message is SnapshotRequest);
@@ -169,13 +175,13 @@ public sealed class CatchUpTests
         await cluster.CrashAsync(1);
         await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
 
-        cluster[2].ProblemWith(ReadinessAspect.Progress).Should().Contain("needs a snapshot");
-        cluster[0].ProblemWith(ReadinessAspect.Leader).Should().Contain("cannot commit");
-        cluster.Running.Should().OnlyContain(node => !node.IsReady);
+        cluster[2].Readiness.ProblemWith(ReadinessAspect.Progress).Should().Contain("needs a snapshot");
+        cluster[0].Readiness.ProblemWith(ReadinessAspect.Leader).Should().Contain("cannot commit");
+        cluster.Running.Should().OnlyContain(node => !node.Readiness.IsReady);
         for (var count = 0; count < 3; count++)
         {
             var write = new WriteCommand { Database = "b", Statements = [ScenarioCluster.Sql("UPDATE t SET n = n + 1")] };
-            var result = await cluster[0].Offline.Writer.WriteAsync(write, cluster[0].RequestTimeout, memory: null);
+            var result = await cluster[0].Offline.Writer.WriteAsync(write, cluster[0].Timeouts.Default, memory: null);
             result.Should().BeOfType<WriteResult.Tentative>();
         }
 
@@ -197,8 +203,8 @@ public sealed class CatchUpTests
 
         (await QueryAsync(cluster, 2, "b")).Should().BeOfType<QueryResult.Done>();
         (await QueryAsync(cluster, 2, "a")).Should().BeOfType<QueryResult.NotDone>().Which.Failure.Detail.Should().Contain("catching up");
-        cluster[2].Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 2 });
-        cluster[2].IsReady.Should().BeFalse();
+        cluster[2].Monitor.View.Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 2 });
+        cluster[2].Readiness.IsReady.Should().BeFalse();
         copies.Remove();
         await RequireHealedAsync(cluster, "a", 51);
     }
@@ -230,7 +236,10 @@ public sealed class CatchUpTests
         await RequireHealedAsync(cluster, "a", 150);
         cluster.Wipe(0);
         await cluster.StartAsync(0);
-        await cluster.UntilAsync(() => cluster.Running.All(node => node.LastLogIndex - node.FirstLogIndex < 20), "the logs are truncated");
+        await cluster.UntilAsync(
+            () => cluster.Running.All(node => node.Monitor.View.LastLogIndex - node.Monitor.View.FirstLogIndex < 20),
+            "the logs are truncated"
+        );
     }
 
     [Scenario]
@@ -262,14 +271,16 @@ public sealed class CatchUpTests
         await OutrunAsync(cluster);
         var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
         await cluster.StartAsync(3);
-        await cluster.UntilAsync(() => cluster[3].Repair is not null, "node 3 has waited for its copies in vain");
+        await cluster.UntilAsync(() => cluster[3].Monitor.View.Repair is not null, "node 3 has waited for its copies in vain");
         await cluster.CrashAsync(1);
         await WriteAsync(cluster, 0, "a", count: 20);
 
         await cluster.StartAsync(4);
         await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
 
-        cluster[4].FirstLogIndex.Should().BeLessThan(cluster[3].FirstLogIndex, "as the leader, it would make node 1 give up its file");
+        cluster[4]
+            .Monitor.View.FirstLogIndex.Should()
+            .BeLessThan(cluster[3].Monitor.View.FirstLogIndex, "as the leader, it would make node 1 give up its file");
         offers.Remove();
         await RequireHealedAsync(cluster, "a", 70);
     }
@@ -287,8 +298,8 @@ public sealed class CatchUpTests
 
         await cluster.UntilAsync(() => cluster.Messages.Any(m => m.Contains("has received nothing", StringComparison.Ordinal)), "it warns");
 
-        cluster[2].Repair!.IsCatchingUp.Should().BeFalse();
-        cluster[2].Repair!.Step.Should().Contain("cannot be stored");
+        cluster[2].Monitor.View.Repair!.IsCatchingUp.Should().BeFalse();
+        cluster[2].Monitor.View.Repair!.Step.Should().Contain("cannot be stored");
         cluster
             .Network.Sent.Should()
             .Contain(letter => letter.Message is SnapshotChunkRequest && ((SnapshotChunkRequest)letter.Message).IsEnd);
@@ -331,12 +342,12 @@ public sealed class CatchUpTests
         await OutrunAsync(cluster);
         var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "b" });
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].Repair is { Databases: ["b"] }, "only one database is missing");
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair is { Databases: ["b"] }, "only one database is missing");
 
         await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(2));
         offers.Remove();
         await cluster.StartAsync(2);
-        cluster[2].Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 1 });
+        cluster[2].Monitor.View.Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 1 });
         await cluster.ElectAsync(1);
 
         await RequireHealedAsync(cluster, "b", 1);
@@ -362,7 +373,10 @@ public sealed class CatchUpTests
             await WriteAsync(cluster, 1, "b");
 
             cluster.Time.GetElapsedTime(started).Should().BeLessThan(TimeSpan.FromSeconds(1));
-            await cluster.UntilAsync(() => cluster[2].Repair is { Databases: ["c"] }, "node 2 knows that its file lacks the long write");
+            await cluster.UntilAsync(
+                () => cluster[2].Monitor.View.Repair is { Databases: ["c"] },
+                "node 2 knows that its file lacks the long write"
+            );
         }
 
         await RequireHealedAsync(cluster, "c", 7);
@@ -377,7 +391,9 @@ public sealed class CatchUpTests
 
         await WriteAsync(cluster, 0, "a", count: 300);
 
-        (cluster[0].LastLogIndex - cluster[2].LastLogIndex).Should().BeGreaterThan(2 * Options.Log.TailEntriesMax);
+        (cluster[0].Monitor.View.LastLogIndex - cluster[2].Monitor.View.LastLogIndex)
+            .Should()
+            .BeGreaterThan(2 * Options.Log.TailEntriesMax);
         cluster.Network.LatencyMax[2] = TimeSpan.FromMilliseconds(1);
         await cluster.SettleAsync();
         await RequireHealedAsync(cluster, "a", 301);
@@ -401,7 +417,7 @@ public sealed class CatchUpTests
         await OutrunAsync(cluster);
 
         var sale = new WriteCommand { Database = "a", Statements = [ScenarioCluster.Sql("UPDATE t SET n = n + 1")] };
-        (await cluster[3].Offline.Writer.WriteAsync(sale, cluster[3].RequestTimeout, null)).Should().BeOfType<WriteResult.Tentative>();
+        (await cluster[3].Offline.Writer.WriteAsync(sale, cluster[3].Timeouts.Default, null)).Should().BeOfType<WriteResult.Tentative>();
         offers.Remove();
         link.Remove();
         await cluster.UntilAsync(() => cluster[3].Offline.Outbox.Totals.WaitingCount == 0, "the outbox is submitted");
@@ -417,12 +433,12 @@ public sealed class CatchUpTests
         var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "c" });
 
         await cluster.JoinAsync(3);
-        await cluster.UntilAsync(() => cluster[3].Repair is { Databases: ["c"] }, "only one database is missing");
+        await cluster.UntilAsync(() => cluster[3].Monitor.View.Repair is { Databases: ["c"] }, "only one database is missing");
         await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
 
-        cluster[0].Membership.Find(new(3))!.IsVoter.Should().BeFalse();
+        cluster[0].Topology.Membership.Find(new(3))!.IsVoter.Should().BeFalse();
         offers.Remove();
-        await cluster.UntilAsync(() => cluster[0].Membership.IsVoter(new(3)), "it votes");
+        await cluster.UntilAsync(() => cluster[0].Topology.Membership.IsVoter(new(3)), "it votes");
     }
 
     [Scenario]
@@ -434,7 +450,7 @@ public sealed class CatchUpTests
         await StartAllAsync(cluster);
         await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
 
-        (await cluster[0].RemoveMemberAsync(new(2), Caller.Node, default))!.Detail.Should().Contain("has the database \"a\"");
+        (await cluster[0].Members.RemoveAsync(new(2), Caller.Node, default))!.Detail.Should().Contain("has the database \"a\"");
     }
 
     [ScenarioTheory]
@@ -449,7 +465,7 @@ public sealed class CatchUpTests
         await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(1));
         await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
         cluster[1 - rebuilt]
-            .ProblemWith(ReadinessAspect.Leader)
+            .Readiness.ProblemWith(ReadinessAspect.Leader)
             .Should()
             .Contain("--rebuild", "only an operator knows that the log is gone");
         await cluster.StopAsync(rebuilt);
@@ -457,7 +473,7 @@ public sealed class CatchUpTests
         await cluster.JoinAsync(rebuilt);
 
         await RequireHealedAsync(cluster, "a", 50);
-        await cluster.UntilAsync(() => cluster.Running.All(node => node.Membership.Voters.Count() == 2), "both vote again");
+        await cluster.UntilAsync(() => cluster.Running.All(node => node.Topology.Membership.Voters.Count() == 2), "both vote again");
         await cluster.CrashAsync(rebuilt);
         (await QueryAsync(cluster, 1 - rebuilt, "a")).Should().BeOfType<QueryResult.NotDone>("one of two is no majority");
     }
@@ -478,7 +494,7 @@ public sealed class CatchUpTests
         ClusterRecovery.Recover(cluster.FolderOf(2), $"{SimulatedCluster.AddressOf(2)}").MissingDatabases.Should().Contain("a");
         await cluster.StartAsync(2);
 
-        await cluster.UntilAsync(() => cluster[2].IsReady, "it serves the other databases");
+        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady, "it serves the other databases");
         var outdated = Path.Combine(cluster.FolderOf(2).DatabasesPath, "outdated");
         File.Exists(Path.Combine(outdated, "a.db")).Should().BeTrue("the operator may restore it");
         (await cluster[2].Writes.SubmitAsync(new DropDatabaseOperation("a", false), Caller.Node, default))
@@ -495,7 +511,10 @@ public sealed class CatchUpTests
         await OutrunAsync(cluster);
         var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].AppliedIndex == cluster[0].LastLogIndex, "node 2 follows the log");
+        await cluster.UntilAsync(
+            () => cluster[2].Monitor.View.AppliedIndex == cluster[0].Monitor.View.LastLogIndex,
+            "node 2 follows the log"
+        );
         return offers;
     }
 

@@ -58,10 +58,10 @@ public sealed class ChangeFeedTests
         await cluster.StartAsync(1);
         await told.FollowAsync(cluster[1]);
         await InsertAsync(cluster, "more", 200);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(100), "the leader's log is cut");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > new LogIndex(100), "the leader's log is cut");
         await cluster.StartAsync(2);
-        var reached = cluster[0].AcknowledgedIndex;
-        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
+        var reached = cluster[0].Position.Acknowledged;
+        await cluster.UntilAsync(() => cluster[2].Position.Acknowledged >= reached, "the node has caught up");
         await told.FollowAsync(cluster[2]);
         told.Tokens.Should().BeEquivalentTo(await cluster.TokensAsync(2)).And.OnlyHaveUniqueItems();
         await cluster.CheckAsync();
@@ -71,12 +71,12 @@ public sealed class ChangeFeedTests
     public async Task Change_feed_positions_beyond_the_log_are_rejected()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var end = cluster[0].AcknowledgedIndex.Value;
-        (await cluster[1].Reads.FindBeyondLogAsync(new(end), default)).Should().BeNull();
-        (await cluster[1].Reads.FindBeyondLogAsync(new(end + 1000), default))!.Failure.Code.Should().Be(FailureCode.ChangesGone);
+        var end = cluster[0].Position.Acknowledged.Value;
+        (await cluster[1].Changes.FindBeyondLogAsync(new(end), default)).Should().BeNull();
+        (await cluster[1].Changes.FindBeyondLogAsync(new(end + 1000), default))!.Failure.Code.Should().Be(FailureCode.ChangesGone);
         await cluster.CrashAsync(0);
         await cluster.CrashAsync(2);
-        (await cluster[1].Reads.FindBeyondLogAsync(new(end + 1000), default)).Should().BeNull("no majority confirms the end of the log");
+        (await cluster[1].Changes.FindBeyondLogAsync(new(end + 1000), default)).Should().BeNull("no majority confirms the end of the log");
     }
 
     [Scenario]
@@ -86,7 +86,7 @@ public sealed class ChangeFeedTests
             _ => ScenarioCluster.Options with { Writes = ScenarioCluster.Options.Writes with { ChangesBytesMax = 0 } },
             size: 1
         );
-        (await cluster[0].Reads.ReadChangesAsync("main", new(cluster[0].AcknowledgedIndex.Value), default))
+        (await cluster[0].Changes.ReadChangesAsync("main", new(cluster[0].Position.Acknowledged.Value), default))
             .Should()
             .BeOfType<ChangesResult.NotDone>()
             .Which.Failure.Detail.Should()
@@ -111,9 +111,9 @@ public sealed class ChangeFeedTests
         /// <summary>Reads a node's changes after it has reached the subscriber's position.</summary>
         public async Task FollowAsync(ClusterNode node)
         {
-            await node.WaitForAsync(null, new(_position.Index), default).WaitAsync(TimeSpan.FromSeconds(60), node.Time);
+            await node.Position.WaitForAsync(null, new(_position.Index), default).WaitAsync(TimeSpan.FromSeconds(60), node.Timeouts.Time);
             while (
-                (await node.Reads.ReadChangesAsync("main", _position, default)).Should().BeOfType<ChangesResult.Read>().Subject.Pieces
+                (await node.Changes.ReadChangesAsync("main", _position, default)).Should().BeOfType<ChangesResult.Read>().Subject.Pieces
                     is { Count: > 0 } pieces
             )
             {

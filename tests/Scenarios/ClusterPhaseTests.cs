@@ -39,24 +39,24 @@ public sealed class ClusterPhaseTests : IDisposable
         }
 
         await cluster.ElectAsync(0);
-        await cluster.UntilAsync(() => cluster[1].IsUpToDate && cluster[0].IsUpToDate, "the nodes have caught up");
-        cluster[1].Databases.Should().Contain("first");
-        cluster[1].IsReady.Should().BeFalse();
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsUpToDate && cluster[0].Readiness.IsUpToDate, "the nodes have caught up");
+        cluster[1].Databases.Names.Should().Contain("first");
+        cluster[1].Readiness.IsReady.Should().BeFalse();
         (await cluster.InsertAsync(1, "early"))
             .Should()
             .BeOfType<WriteResult.NotDone>()
             .Which.Failure.Code.Should()
             .Be(FailureCode.NotReady);
-        (await cluster[1].Transfers.BackUpAsync("main", isStrong: true, _files.FullName, default))
+        (await cluster[1].Backups.BackUpAsync("main", isStrong: true, _files.FullName, default))
             .Failure!.Code.Should()
             .Be(FailureCode.NotReady);
 
         (await LoadAsync(cluster, "main", "second")).Should().BeNull();
-        await cluster.UntilAsync(() => cluster[1].IsReady, "the restore is complete");
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsReady, "the restore is complete");
         (await cluster.InsertAsync(1, "kept")).Should().BeOfType<WriteResult.Done>();
 
         (await LoadAsync(cluster, "main"))!.Code.Should().Be(FailureCode.Conflict);
-        cluster[0].Databases.Should().Equal("history_query", "main", "second");
+        cluster[0].Databases.Names.Should().Equal("history_query", "main", "second");
         (await cluster.TokensAsync(0, isStrong: true)).Should().Equal("kept");
     }
 
@@ -64,7 +64,7 @@ public sealed class ClusterPhaseTests : IDisposable
     public async Task Tokens_of_a_backup_come_with_its_last_step_and_replace_none_of_the_new_cluster()
     {
         await using var cluster = await ScenarioCluster.FormAsync(_ => ScenarioCluster.Options with { StartsFromBackup = true });
-        await cluster.UntilAsync(() => cluster[0].IsUpToDate, "the master has caught up");
+        await cluster.UntilAsync(() => cluster[0].Readiness.IsUpToDate, "the master has caught up");
         var first = new CreateTokenOperation("initial", TokenRole.Admin, [], null, Token("initial", 1).Hash, MustBeFirst: true);
         (await cluster[0].Writes.SubmitAsync(first, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
         _tokens = TokenSet.Empty.With(Token("of_first_attempt", 9));
@@ -76,11 +76,11 @@ public sealed class ClusterPhaseTests : IDisposable
 
         await cluster.CrashAsync(2);
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[1].IsReady && cluster[2].IsReady, "the restore is complete");
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsReady && cluster[2].Readiness.IsReady, "the restore is complete");
         for (var node = 0; node < cluster.Size; node++)
         {
-            cluster[node].Tokens!.All.Select(t => (t.Name, t.Hash.Span[0])).Should().Equal(("initial", 1), ("shop", 3));
-            cluster[node].Tokens!.All[1].Should().BeEquivalentTo(shop, options => options.Excluding(t => t.Hash));
+            cluster[node].Tokens.Current!.All.Select(t => (t.Name, t.Hash.Span[0])).Should().Equal(("initial", 1), ("shop", 3));
+            cluster[node].Tokens.Current!.All[1].Should().BeEquivalentTo(shop, options => options.Excluding(t => t.Hash));
         }
 
         static StoredToken Token(string name, byte secret) =>
@@ -103,7 +103,7 @@ public sealed class ClusterPhaseTests : IDisposable
         // Each attempt consumes its files.
         Array.ForEach([.. names.Where(name => name != "missing")], CreateFile);
         BackupDescription[] backups = [.. names.Select(name => new BackupDescription(name, 1, 0, null, true))];
-        return cluster[0].Transfers.LoadClusterAsync(backups, _files.FullName, _tokens, default);
+        return cluster[0].Loader.LoadClusterAsync(backups, _files.FullName, _tokens, default);
     }
 
     private void CreateFile(string name)

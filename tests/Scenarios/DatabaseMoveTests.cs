@@ -42,7 +42,7 @@ public sealed class DatabaseMoveTests
 
         Done(await DeleteAsync(source, id));
         await RequireAsync(source, write: FailureCode.Moved, read: FailureCode.Moved);
-        source.Running.Should().OnlyContain(node => !node.Databases.Contains("b"));
+        source.Running.Should().OnlyContain(node => !node.Databases.Names.Contains("b"));
         Failed(await WriteAsync(source[2])).Address.Should().Be(Address);
         await TenantCluster.RequireHealedAsync(source, "a", 1);
         await TenantCluster.RequireHealedAsync(target, "b", 3);
@@ -65,7 +65,11 @@ public sealed class DatabaseMoveTests
         await Task.Delay(TimeSpan.FromMilliseconds(delayMs), source.Time);
 
         // Without the write lock, which the fence takes only if it can.
-        var fence = new MoveOperation("b", Guid.NewGuid(), MoveStep.Fence) { OtherCluster = target[0].ClusterId, Address = Address };
+        var fence = new MoveOperation("b", Guid.NewGuid(), MoveStep.Fence)
+        {
+            OtherCluster = target[0].Topology.ClusterId,
+            Address = Address,
+        };
         Done(await source[0].Writes.SubmitAsync(fence, Caller.Node, default));
         if (changesLeader)
         {
@@ -95,13 +99,17 @@ public sealed class DatabaseMoveTests
     {
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
-        var fenceIndex = source[0].LastLogIndex.Next;
+        var fenceIndex = source[0].Monitor.View.LastLogIndex.Next;
         var silence = source.Network.Drop(letter => letter.From == 0 && HasEntries(letter));
-        var fence = new MoveOperation("b", Guid.NewGuid(), MoveStep.Fence) { OtherCluster = target[0].ClusterId, Address = Address };
+        var fence = new MoveOperation("b", Guid.NewGuid(), MoveStep.Fence)
+        {
+            OtherCluster = target[0].Topology.ClusterId,
+            Address = Address,
+        };
         var fenced = source[0].Writes.SubmitAsync(fence, Caller.Node, default);
-        await source.UntilAsync(() => source[0].LastLogIndex == fenceIndex, "the fence is proposed");
+        await source.UntilAsync(() => source[0].Monitor.View.LastLogIndex == fenceIndex, "the fence is proposed");
         var write = WriteAsync(source[0]);
-        await source.UntilAsync(() => source[0].LastLogIndex > fenceIndex, "the write is proposed");
+        await source.UntilAsync(() => source[0].Monitor.View.LastLogIndex > fenceIndex, "the write is proposed");
         silence.Dispose();
 
         Done(await fenced).Index.Should().Be(fenceIndex);
@@ -131,7 +139,7 @@ public sealed class DatabaseMoveTests
         {
             var repeated = Done(await WriteAsync(target[2], id));
             repeated.Results[0].Rows!.Rows[0][0].Integer.Should().Be(value);
-            repeated.Index.Value.Should().BeInRange(1, target[2].AppliedIndex.Value);
+            repeated.Index.Value.Should().BeInRange(1, target[2].Monitor.View.AppliedIndex.Value);
         }
 
         Failed(await WriteAsync(target[2], ids[1])).Code.Should().Be(FailureCode.Conflict, "its session has a later write");
@@ -203,7 +211,7 @@ public sealed class DatabaseMoveTests
 
             WriteResult[] results =
             [
-                await cluster[0].Transfers.LoadAsync(path, "b", replaces: true, foreignKeys: true, _client, asOf: null, default),
+                await cluster[0].Loader.LoadAsync(path, "b", replaces: true, foreignKeys: true, _client, asOf: null, default),
                 await cluster[0].Writes.SubmitAsync(new DropDatabaseOperation("b", IfExists: true), _client, default),
                 await cluster[0].Writes.SubmitAsync(new CreateDatabaseOperation("b", IfNotExists: false), _client, default),
                 await cluster[0].Writes.SubmitAsync(new SaveQueryOperation(new("b", "late", "SELECT 1")), _client, default),
@@ -233,22 +241,24 @@ public sealed class DatabaseMoveTests
         Failed(await StepAsync(source, id, MoveStep.Commit, tokens)).Detail.Should().Contain("revoked");
         Done(await StepAsync(source, id, MoveStep.Cancel));
         Done(await DeleteAsync(target, id));
-        target[0].Tokens!.All.Select(t => t.Name).Should().Equal("root");
+        target[0].Tokens.Current!.All.Select(t => t.Name).Should().Equal("root");
 
         id = await MoveAsync(source, target);
-        var own = source[0].Tokens!.All.Single(t => t.Name == "own");
+        var own = source[0].Tokens.Current!.All.Single(t => t.Name == "own");
         foreach (var node in target.Running)
         {
-            node.Tokens!.All.Select(t => t.Name).Should().Equal("own", "root");
-            (node.Tokens.All[0].Id, node.Tokens.All[0].ExpiresMs, node.Tokens.All[0].Role).Should().Be((own.Id, own.ExpiresMs, own.Role));
-            node.SavedQueries.Should().Equal(new SavedQuery("b", "all", "SELECT * FROM t"));
+            node.Tokens.Current!.All.Select(t => t.Name).Should().Equal("own", "root");
+            (node.Tokens.Current.All[0].Id, node.Tokens.Current.All[0].ExpiresMs, node.Tokens.Current.All[0].Role)
+                .Should()
+                .Be((own.Id, own.ExpiresMs, own.Role));
+            node.Databases.SavedQueries.Should().Equal(new SavedQuery("b", "all", "SELECT * FROM t"));
         }
 
         var tenant = StoredToken.CallerOf("127.0.0.1", own);
         Failed(await WriteAsync(source[1], caller: tenant)).Address.Should().Be(Address);
         Done(await WriteAsync(target[1], caller: tenant));
         Done(await StepAsync(source, id, MoveStep.Forget));
-        source[0].Tokens!.All.Select(t => $"{t.Name}:{string.Join(',', t.Databases)}").Should().Equal("admin:", "shared:a");
+        source[0].Tokens.Current!.All.Select(t => $"{t.Name}:{string.Join(',', t.Databases)}").Should().Equal("admin:", "shared:a");
     }
 
     [Scenario]
@@ -314,7 +324,7 @@ public sealed class DatabaseMoveTests
         async Task<Node.Replication.Transactions.Transaction> BeginAsync(TransactionMode mode, string sql)
         {
             var transaction = source[1]
-                .OpenTransaction(
+                .Transactions.Open(
                     new()
                     {
                         Database = "b",
@@ -330,7 +340,7 @@ public sealed class DatabaseMoveTests
 
         async Task<Failure?> RunAsync(Node.Replication.Transactions.Transaction transaction, string sql)
         {
-            using var memory = source[1].TransactionLimits.Memory.Open(null);
+            using var memory = source[1].Transactions.Limits.Memory.Open(null);
             return (await transaction.RunAsync(ScenarioCluster.Sql(sql), _limit, memory, default)).Failure;
         }
     }
@@ -446,7 +456,7 @@ public sealed class DatabaseMoveTests
 
     private static async Task<Guid> FenceAsync(ScenarioCluster source, ScenarioCluster target)
     {
-        var (id, result) = await source[0].Moves.FenceAsync("b", target[0].ClusterId, Address, Caller.Node, default);
+        var (id, result) = await source[0].Moves.FenceAsync("b", target[0].Topology.ClusterId, Address, Caller.Node, default);
         Done(result);
         return id;
     }

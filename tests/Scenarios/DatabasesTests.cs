@@ -31,11 +31,11 @@ public sealed class DatabasesTests
             .Which.Failure.Code.Should()
             .Be(FailureCode.NoSuchDatabase);
         await ShouldBeEqualAsync(cluster);
-        cluster[2].Databases.Should().Equal("books", "history_query", "main");
+        cluster[2].Databases.Names.Should().Equal("books", "history_query", "main");
 
         (await ChangeAsync(cluster[0], new DropDatabaseOperation("books", false))).Should().BeNull();
         await ShouldBeEqualAsync(cluster);
-        cluster[2].Databases.Should().Equal("history_query", "main");
+        cluster[2].Databases.Names.Should().Equal("history_query", "main");
         await cluster.CheckAsync();
     }
 
@@ -53,7 +53,7 @@ public sealed class DatabasesTests
         await DoAsync(cluster[0], "b", "CREATE TABLE t(a)");
         cluster.Wipe(2);
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].IsReady, "the emptied node is taken in again");
+        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady, "the emptied node is taken in again");
         await DoAsync(cluster[2], "b", "INSERT INTO t VALUES (random())");
         await ShouldBeEqualAsync(cluster);
         await cluster.CheckAsync();
@@ -70,14 +70,14 @@ public sealed class DatabasesTests
         await cluster.CrashAsync(1);
         cluster.Tamper(1, "UPDATE t SET v = 'wrong' WHERE id = 2", "a");
         await cluster.StartAsync(1);
-        await cluster.UntilAsync(() => cluster[1].IsReady, "the node is back");
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsReady, "the node is back");
 
-        var answer = await cluster[0].VerifyAsync(repairs: true, Caller.Node, default);
+        var answer = await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
 
         var difference = answer.Should().BeOfType<VerifyAnswer.Done>().Subject.Result.Differences.Should().ContainSingle().Subject;
         (difference.Database, difference.Table).Should().Be(("a", "t"));
         difference.Keys.Should().Equal("id = 2");
-        await cluster.UntilAsync(() => cluster.QuarantineFiles(1).Length > 0 && cluster[1].IsReady, "the node is healed");
+        await cluster.UntilAsync(() => cluster.QuarantineFiles(1).Length > 0 && cluster[1].Readiness.IsReady, "the node is healed");
         await ShouldBeEqualAsync(cluster);
     }
 
@@ -91,8 +91,9 @@ public sealed class DatabasesTests
             .. Enumerable
                 .Range(0, 4)
                 .Select(_ =>
-                    cluster[0]
-                        .Runtime.Run(async () =>
+                    cluster
+                        .Machines[0]
+                        .Process!.Runtime.Run(async () =>
                         {
                             while (!end.IsCancellationRequested)
                             {
@@ -120,7 +121,7 @@ public sealed class DatabasesTests
 
         end.Cancel();
         await Task.WhenAll(readers);
-        cluster[0].Repair.Should().BeNull();
+        cluster[0].Monitor.View.Repair.Should().BeNull();
     }
 
     private static Task<WriteResult> WriteAsync(ClusterNode node, string database, string sql) =>
@@ -130,7 +131,7 @@ public sealed class DatabasesTests
         (await WriteAsync(node, database, sql)).Should().BeOfType<WriteResult.Done>(because: sql);
 
     private static async Task<FailureCode?> ChangeAsync(ClusterNode node, Operation operation) =>
-        await node.Writes.WriteAsync(new WriteCommand { Operation = operation }, node.RequestTimeout, null, default)
+        await node.Writes.WriteAsync(new WriteCommand { Operation = operation }, node.Timeouts.Default, null, default)
             is WriteResult.NotDone { Failure.Code: var code }
             ? code
             : null;
@@ -138,7 +139,7 @@ public sealed class DatabasesTests
     private static async Task ShouldBeEqualAsync(ScenarioCluster cluster)
     {
         await cluster.SettleAsync();
-        var result = (await cluster[0].VerifyAsync(repairs: false, Caller.Node, default))
+        var result = (await cluster[0].Verifications.VerifyAsync(repairs: false, Caller.Node, default))
             .Should()
             .BeOfType<VerifyAnswer.Done>()
             .Subject.Result;

@@ -252,9 +252,12 @@ public sealed class DiskFaultTests
         var isolated = cluster.Network.Drop(m => m.From == 0 || m.To == 0);
         await cluster.ElectAsync(1, 2);
         await InsertAsync(cluster, 1, "meanwhile", 1);
-        var index = cluster[1].AcknowledgedIndex;
+        var index = cluster[1].Position.Acknowledged;
         isolated.Remove();
-        await cluster.UntilAsync(() => cluster[0].Repair is null && cluster[0].AcknowledgedIndex >= index, "node 0 is repaired");
+        await cluster.UntilAsync(
+            () => cluster[0].Monitor.View.Repair is null && cluster[0].Position.Acknowledged >= index,
+            "node 0 is repaired"
+        );
         await cluster.UntilAsync(() => sentAgain.Count >= writes.Length, "its writes are sent to the new leader");
         sentAgain.Release();
         foreach (var write in writes)

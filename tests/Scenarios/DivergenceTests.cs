@@ -20,9 +20,9 @@ public sealed class DivergenceTests
         await RestartTamperedAsync(cluster, 0, "DELETE FROM w WHERE token = 'x1'");
         (await WriteAsync(cluster, 1, Bump)).Should().BeOfType<WriteResult.Done>().Which.Results.Single().RowsAffected.Should().Be(1);
         await WaitUntilHealedAsync(cluster, 0);
-        await cluster.UntilAsync(() => cluster[1].IsReady && cluster[2].IsReady, "the others serve again");
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsReady && cluster[2].Readiness.IsReady, "the others serve again");
         Untouched(cluster, 1, 2);
-        await cluster.UntilAsync(() => cluster[1].Verification is not null, "that they verify each other by themselves");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.Verification is not null, "that they verify each other by themselves");
         await InsertAsync(cluster, "after", 3);
         (await RowsAsync(cluster, 0, "SELECT k FROM w WHERE token = 'x1'")).Should().Equal("101");
         await cluster.CheckAsync();
@@ -54,7 +54,7 @@ public sealed class DivergenceTests
     {
         await using var cluster = await StartWithRowsAsync();
         var create = new WriteCommand { Operation = new CreateDatabaseOperation("other", IfNotExists: false) };
-        (await cluster[0].Writes.WriteAsync(create, cluster[0].RequestTimeout, null, default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[0].Writes.WriteAsync(create, cluster[0].Timeouts.Default, null, default)).Should().BeOfType<WriteResult.Done>();
         await WriteOtherAsync("CREATE TABLE t AS SELECT 1 AS a");
         await cluster.SettleAsync();
         await RestartTamperedAsync(cluster, bad, "DELETE FROM w WHERE token = 'x1'");
@@ -62,9 +62,12 @@ public sealed class DivergenceTests
         using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
         {
             await WriteOtherAsync("UPDATE t SET a = 2");
-            await cluster.UntilAsync(() => cluster[1].Repair?.QuarantineFolder is not null, "node 1 needs a copy");
+            await cluster.UntilAsync(() => cluster[1].Monitor.View.Repair?.QuarantineFolder is not null, "node 1 needs a copy");
             (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
-            await cluster.UntilAsync(() => cluster[bad].Repair?.QuarantineFolder is not null, "node 1 has cast the deciding vote");
+            await cluster.UntilAsync(
+                () => cluster[bad].Monitor.View.Repair?.QuarantineFolder is not null,
+                "node 1 has cast the deciding vote"
+            );
         }
 
         await WaitUntilHealedAsync(cluster, bad);
@@ -93,11 +96,14 @@ public sealed class DivergenceTests
                     .Be(0);
             }
 
-            await cluster.UntilAsync(() => cluster[1].Repair is not null && cluster[2].Repair is not null, "both differ");
+            await cluster.UntilAsync(
+                () => cluster[1].Monitor.View.Repair is not null && cluster[2].Monitor.View.Repair is not null,
+                "both differ"
+            );
         }
 
         await WaitUntilHealedAsync(cluster, 0);
-        await cluster.UntilAsync(() => cluster[1].IsReady && cluster[2].IsReady, "the others serve again");
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsReady && cluster[2].Readiness.IsReady, "the others serve again");
         Untouched(cluster, 1, 2);
         (await RowsAsync(cluster, 0, "SELECT k FROM w WHERE token = 'x1'")).Should().Equal("301");
         await InsertAsync(cluster, "after", 3);
@@ -120,8 +126,8 @@ public sealed class DivergenceTests
 
             cut.Remove();
 
-            await cluster.UntilAsync(() => cluster[2].Repair is not null, "node 2 differs");
-            cluster[2].AppliedIndex.Should().Be(before.Index);
+            await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair is not null, "node 2 differs");
+            cluster[2].Monitor.View.AppliedIndex.Should().Be(before.Index);
         }
 
         await WaitUntilHealedAsync(cluster, 2);
@@ -137,7 +143,7 @@ public sealed class DivergenceTests
         (await WriteAsync(cluster, 1, Bump)).Should().BeOfType<WriteResult.Done>();
         await WaitUntilHealedAsync(cluster, 2);
         Untouched(cluster, 0, 1);
-        cluster[0].Role.Should().Be(Role.Leader);
+        cluster[0].Monitor.View.Role.Should().Be(Role.Leader);
         await Wait.ForAsync(() =>
             cluster.Messages.Should().NotContain(m => m.Contains("is undecided; strong reads and writes of its database wait"))
         );
@@ -161,7 +167,7 @@ public sealed class DivergenceTests
                 ) >= 2,
             "both say that they are undecided"
         );
-        var repair = cluster[2].Repair!;
+        var repair = cluster[2].Monitor.View.Repair!;
         repair.Reason.Should().Contain("differs from the leader's");
         repair
             .Step.Should()
@@ -209,14 +215,14 @@ public sealed class DivergenceTests
         await cluster.CrashAsync(1);
         await RestartTamperedAsync(cluster, 2, "DELETE FROM w WHERE token = 'x1'");
         (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
-        await cluster.UntilAsync(() => cluster[2].Repair is not null, "node 2 differs");
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair is not null, "node 2 differs");
         await cluster.CrashAsync(2);
         using (cluster.Network.Drop(letter => letter.Message is ReplayVote))
         {
             await cluster.StartAsync(1);
             (await cluster.TokensAsync(0, isStrong: true)).Should().HaveCount(3);
             await cluster.StartAsync(2);
-            await cluster.UntilAsync(() => cluster[2].Repair is { QuarantineFolder: null }, "node 2 differs again");
+            await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair is { QuarantineFolder: null }, "node 2 differs again");
         }
 
         await WaitUntilHealedAsync(cluster, 2);
@@ -232,7 +238,10 @@ public sealed class DivergenceTests
         await RestartTamperedAsync(cluster, 0, "DELETE FROM w WHERE token = 'x1'");
         await cluster.CrashAsync(4);
         (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
-        await cluster.UntilAsync(() => cluster[2].Repair is not null && cluster[3].Repair is not null, "two differ, two do not");
+        await cluster.UntilAsync(
+            () => cluster[2].Monitor.View.Repair is not null && cluster[3].Monitor.View.Repair is not null,
+            "two differ, two do not"
+        );
         await cluster.UntilAsync(
             () => cluster.Messages.Any(m => m.Contains("is undecided; strong reads and writes of its database wait")),
             "that does not decide it"
@@ -241,7 +250,7 @@ public sealed class DivergenceTests
         await WaitUntilHealedAsync(cluster, 0);
         await WaitUntilHealedAsync(cluster, 1);
         Untouched(cluster, 2, 3, 4);
-        await cluster.UntilAsync(() => Enumerable.Range(0, 5).All(n => cluster[n].IsReady), "all serve");
+        await cluster.UntilAsync(() => Enumerable.Range(0, 5).All(n => cluster[n].Readiness.IsReady), "all serve");
         await InsertAsync(cluster, "after", 3);
         await cluster.CheckAsync();
         (await VerifyAsync(cluster, 4)).Outcome.Should().Be(VerificationOutcome.Equal);
@@ -319,7 +328,7 @@ public sealed class DivergenceTests
             .Subject.Rows.Rows.Select(row => row[0].ToString());
 
     private static async Task<VerificationResult> VerifyAsync(ScenarioCluster cluster, int node) =>
-        (await cluster[node].VerifyAsync(false, Caller.Node, default).WaitAsync(TimeSpan.FromSeconds(60), cluster.Time))
+        (await cluster[node].Verifications.VerifyAsync(false, Caller.Node, default).WaitAsync(TimeSpan.FromSeconds(60), cluster.Time))
             .Should()
             .BeOfType<VerifyAnswer.Done>()
             .Subject.Result;
@@ -328,8 +337,8 @@ public sealed class DivergenceTests
         cluster.UntilAsync(
             () =>
                 cluster.QuarantineFiles(node).Length > 0
-                && cluster[node].Repair is null
-                && cluster[node].Verification is { } v
+                && cluster[node].Monitor.View.Repair is null
+                && cluster[node].Monitor.View.Verification is { } v
                 && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == ComparisonVerdict.Healthy,
             $"node {node} is healed and verified"
         );

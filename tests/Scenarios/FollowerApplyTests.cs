@@ -91,7 +91,10 @@ public sealed class FollowerApplyTests
             await cluster.InsertAsync(0, $"x{i}");
         }
 
-        await cluster.UntilAsync(() => cluster[1].AppliedIndex == cluster[0].LastLogIndex, "node 1 has applied the last entry");
+        await cluster.UntilAsync(
+            () => cluster[1].Monitor.View.AppliedIndex == cluster[0].Monitor.View.LastLogIndex,
+            "node 1 has applied the last entry"
+        );
         await cluster.CheckAsync();
     }
 

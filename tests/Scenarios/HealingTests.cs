@@ -26,7 +26,7 @@ public sealed class HealingTests
         cluster.Tamper(0, "INSERT INTO t VALUES (-1)", "a");
         await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(2));
         await cluster.ElectAsync(0);
-        await cluster.UntilAsync(() => cluster[2].IsReady, "node 2 has copied the changed file");
+        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady, "node 2 has copied the changed file");
         await (write is null ? Task.CompletedTask : DoAsync(cluster, 0, "a", write));
 
         // More than the log's tail. With a snapshot, node 1 would get a copy too.
@@ -39,7 +39,7 @@ public sealed class HealingTests
         cluster.Network.Sent.Should().NotContain(letter => letter.From == 1 && letter.Message is SnapshotRequest);
         cluster.Messages.Should().ContainMatch(write is null ? "*found no majority*" : "*is undecided*--keep NODE --database a*");
         await WriteAsync(cluster, 1, "b");
-        (await cluster[1].KeepAsync("a", Caller.Node, default)).Should().BeOfType<VerifyAnswer.Done>();
+        (await cluster[1].Verifications.KeepAsync("a", Caller.Node, default)).Should().BeOfType<VerifyAnswer.Done>();
         await RequireHealedAsync(cluster, "a", 50);
     }
 
@@ -53,9 +53,9 @@ public sealed class HealingTests
 
         foreach (var (node, name) in Names.Index())
         {
-            await cluster.UntilAsync(() => cluster[node].IsReady, "no node is better off, so a load balancer must keep all");
+            await cluster.UntilAsync(() => cluster[node].Readiness.IsReady, "no node is better off, so a load balancer must keep all");
             (await cluster.InsertAsync(node, $"x{node}")).Should().BeOfType<WriteResult.Done>();
-            cluster[node].Repair!.Databases.Should().Equal(name);
+            cluster[node].Monitor.View.Repair!.Databases.Should().Equal(name);
             (await QueryAsync(cluster, node, name))
                 .Should()
                 .BeOfType<QueryResult.NotDone>()
@@ -95,7 +95,7 @@ public sealed class HealingTests
         cluster.Tamper(1, "INSERT INTO t VALUES (-1)", "a");
         await cluster.StartAsync(1);
         await WriteAsync(cluster, 0, "a");
-        await cluster.UntilAsync(() => cluster[0].Repair is { Databases: ["a"] }, "the leader's file is disputed");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Repair is { Databases: ["a"] }, "the leader's file is disputed");
 
         await WriteAsync(cluster, 1, "b", count: 30);
         (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.Done>();
@@ -114,11 +114,11 @@ public sealed class HealingTests
         await using var cluster = await StartAsync();
         await WriteAsync(cluster, 0, "c", count: 30);
         var backups = Directory.CreateDirectory(Path.Combine(cluster.Folder, "backups")).FullName;
-        (await cluster[0].Transfers.BackUpAsync("c", isStrong: true, backups, default)).Failure.Should().BeNull();
+        (await cluster[0].Backups.BackUpAsync("c", isStrong: true, backups, default)).Failure.Should().BeNull();
         await StopAllAsync(cluster, node => cluster.DeleteDatabase(node, name));
         await StartAllAsync(cluster);
         await WriteAsync(cluster, 1, "b", count: 30);
-        await Wait.ForAsync(() => cluster[0].Repair!.Step.Should().Contain("restore or drop"));
+        await Wait.ForAsync(() => cluster[0].Monitor.View.Repair!.Step.Should().Contain("restore or drop"));
 
         if (drops)
         {
@@ -128,8 +128,8 @@ public sealed class HealingTests
         else
         {
             var path = DatabaseFile.PathIn(backups, "c");
-            ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Extensions, [], default).Should().BeNull();
-            var restored = await cluster[0].Transfers.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
+            ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
+            var restored = await cluster[0].Loader.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
             restored.Should().BeOfType<WriteResult.Done>();
         }
 
@@ -189,7 +189,7 @@ public sealed class HealingTests
             && (hasChosen |= letter.Message is VerificationNotice)
             && letter.Message is VerificationNotice or ForwardedWrite
         );
-        var keeping = cluster[1].KeepAsync("a", Caller.Node, default);
+        var keeping = cluster[1].Verifications.KeepAsync("a", Caller.Node, default);
         await cluster.UntilAsync(() => late.Count > 0, "node 1 has compared the files");
 
         await WriteAsync(cluster, 0, "a");
@@ -207,11 +207,11 @@ public sealed class HealingTests
         cluster.Tamper(1, "INSERT INTO t VALUES (-1)", "a");
         await cluster.StartAsync(1);
         await WriteAsync(cluster, 0, "a");
-        await cluster.UntilAsync(() => cluster[1].Repair is not null, "node 1 waits for the voters");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.Repair is not null, "node 1 waits for the voters");
         await cluster.CrashAsync(0);
 
-        (await cluster[1].KeepAsync("a", Caller.Node, default)).Should().BeOfType<VerifyAnswer.NotDone>();
+        (await cluster[1].Verifications.KeepAsync("a", Caller.Node, default)).Should().BeOfType<VerifyAnswer.NotDone>();
 
-        cluster[1].Repair!.Reason.Should().Contain("differs from the leader's");
+        cluster[1].Monitor.View.Repair!.Reason.Should().Contain("differs from the leader's");
     }
 }

@@ -32,7 +32,7 @@ public sealed class IdempotencyTests
         var copies = Enumerable.Range(0, 6).Select(i => cluster.InsertAsync(i % 3, "x", id: "key")).ToArray();
         await gate.ForwardedAsync(4);
         await gate.PassOneAsync();
-        await cluster.UntilAsync(() => cluster[0].LastLogIndex == gate.Before + 2, "the batch is in the leader's log");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.LastLogIndex == gate.Before + 2, "the batch is in the leader's log");
         copies.Should().NotContain(c => c.IsCompleted);
         gate.Open();
         foreach (var copy in copies)
@@ -47,10 +47,10 @@ public sealed class IdempotencyTests
     public async Task Writes_repeated_at_another_node_after_a_crash_are_executed_once()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[0].LastLogIndex;
+        var before = cluster[0].Monitor.View.LastLogIndex;
         cluster.Network.Drop(m => m.To == 0 && Accepts(m, before));
         _ = cluster.InsertAsync(0, "x", id: "key");
-        await cluster.UntilAsync(() => cluster[1].LastLogIndex > before, "a follower has the entry");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.LastLogIndex > before, "a follower has the entry");
         await cluster.CrashAsync(0);
         await cluster.ElectAsync(1);
         Done(await cluster.InsertAsync(2, "x", id: "key")).Index.Should().Be(before.Next);

@@ -33,14 +33,20 @@ public sealed class ImportTests : IDisposable
         await using var cluster = await ScenarioCluster.StartAsync(options: _ => options);
 
         var import = cluster[0]
-            .Transfers.LoadAsync(path, "imported", replaces: false, foreignKeys: true, new("127.0.0.1", null), asOf: null, default);
-        await cluster.UntilAsync(() => import.IsCompleted || cluster[2].Storage.LogEntryBytes > 8 << 20, "node 2 has some pieces");
+            .Loader.LoadAsync(path, "imported", replaces: false, foreignKeys: true, new("127.0.0.1", null), asOf: null, default);
+        await cluster.UntilAsync(
+            () => import.IsCompleted || cluster[2].Monitor.MeasureStorage().LogEntryBytes > 8 << 20,
+            "node 2 has some pieces"
+        );
         await cluster.CrashAsync(2);
         await cluster.StartAsync(2);
 
         (await import).Should().BeOfType<WriteResult.Done>();
         File.Exists(path).Should().BeFalse();
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex.Value > 1, "the log is truncated after far fewer than 1,000 entries");
+        await cluster.UntilAsync(
+            () => cluster[0].Monitor.View.FirstLogIndex.Value > 1,
+            "the log is truncated after far fewer than 1,000 entries"
+        );
         await cluster.CheckAsync();
         for (var node = 0; node < cluster.Size; node++)
         {

@@ -32,14 +32,14 @@ public sealed class InternalTableTests
         await cluster.CrashAsync(victim);
         cluster.Tamper(victim, change, database);
         await cluster.StartAsync(victim);
-        if (victim == 0 && cluster[0].Repair is null)
+        if (victim == 0 && cluster[0].Monitor.View.Repair is null)
         {
             await cluster.ElectAsync(0);
         }
 
         await InsertAsync(cluster, 1, "during");
         await cluster.UntilAsync(
-            () => cluster.QuarantineFiles(victim).Length > 0 && cluster[victim].Repair is null,
+            () => cluster.QuarantineFiles(victim).Length > 0 && cluster[victim].Monitor.View.Repair is null,
             "the bad file is put aside and replaced"
         );
         await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("does not have the definition that DistDb gives it")));

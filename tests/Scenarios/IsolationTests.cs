@@ -304,9 +304,9 @@ public sealed class IsolationTests : IScenarioSetting
     [InlineData("Concurrent", "INSERT OR ROLLBACK INTO t VALUES (3, 0)", false)]
     public async Task No_statement_tells_of_an_entry_before_it_is_committed(string mode, string sql, bool isCommitted)
     {
-        var (delay, last) = (_cluster.Network.Hold(letter => letter.From == 0), _cluster[0].LastLogIndex);
+        var (delay, last) = (_cluster.Network.Hold(letter => letter.From == 0), _cluster[0].Monitor.View.LastLogIndex);
         _ = _cluster[0].WriteAsync("main", [ScenarioCluster.Sql("INSERT INTO t VALUES (3, 30)")], false, null, default);
-        await _cluster.UntilAsync(() => _cluster[0].LastLogIndex > last, "the insert is in flight");
+        await _cluster.UntilAsync(() => _cluster[0].Monitor.View.LastLogIndex > last, "the insert is in flight");
 
         var step = StepAsync(Begin(mode, node: 0), sql);
         await _cluster.Loop.DelayAsync(TimeSpan.FromMilliseconds(200));
@@ -376,7 +376,7 @@ public sealed class IsolationTests : IScenarioSetting
 
         await RunAsync(transaction, "UPDATE t SET value = value + 1");
         var write = WriteAsync("UPDATE t SET value = -value");
-        await _cluster.UntilAsync(() => _cluster[0].Queue.LeaderWrites == 1, "the write waits");
+        await _cluster.UntilAsync(() => _cluster[0].Monitor.View.Queue.LeaderWrites == 1, "the write waits");
         await CommitAsync(transaction);
         await write;
 
@@ -393,7 +393,7 @@ public sealed class IsolationTests : IScenarioSetting
         }
 
         var write = WriteAsync("UPDATE t SET value = -value");
-        await _cluster.UntilAsync(() => _cluster[0].Queue.LeaderWrites == 1, "the write waits");
+        await _cluster.UntilAsync(() => _cluster[0].Monitor.View.Queue.LeaderWrites == 1, "the write waits");
         await CommitAsync(transaction);
         await write;
 
@@ -485,7 +485,7 @@ public sealed class IsolationTests : IScenarioSetting
     /// <summary>Creates a transaction, which begins with its first statement.</summary>
     private Transaction Begin(string mode, int? node = null, bool hidesIds = false) =>
         _cluster[node ?? 1 + (Interlocked.Increment(ref _begunCount) % 2)]
-            .OpenTransaction(
+            .Transactions.Open(
                 new()
                 {
                     Mode = Enum.Parse<TransactionMode>(mode),

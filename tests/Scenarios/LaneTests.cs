@@ -48,7 +48,7 @@ public sealed class LaneTests
 
             (await ReadAsync(cluster[busy], "history_query", "SELECT count(*) FROM queries WHERE query LIKE '%VALUES (1)'")).Should().Be(3);
             (await cluster.TokensAsync(busy)).Should().BeEmpty("a local read does not wait");
-            cluster[busy].IsReady.Should().BeTrue();
+            cluster[busy].Readiness.IsReady.Should().BeTrue();
         }
 
         (await write).Should().BeOfType<WriteResult.Done>();
@@ -69,10 +69,10 @@ public sealed class LaneTests
             await DoAsync(cluster[busy], new() { Operation = new RevokeTokenOperation("app") });
             await DoAsync(cluster[0], new() { Operation = new CreateDatabaseOperation("main", IfNotExists: true) });
             await DoAsync(cluster[0], new() { Operation = new DropDatabaseOperation(Other, IfExists: false) });
-            (await cluster[busy].MoveMemberAsync(new(2), "http://127.0.0.1:9", Caller.Node, default)).Should().BeNull();
+            (await cluster[busy].Members.MoveAsync(new(2), "http://127.0.0.1:9", Caller.Node, default)).Should().BeNull();
 
-            cluster[busy].Tokens!.All.Select(token => token.Name).Should().Equal("admin");
-            await cluster.UntilAsync(() => !cluster[busy].Databases.Contains(Other), "the drop is applied");
+            cluster[busy].Tokens.Current!.All.Select(token => token.Name).Should().Equal("admin");
+            await cluster.UntilAsync(() => !cluster[busy].Databases.Names.Contains(Other), "the drop is applied");
         }
 
         (await write).Should().BeOfType<WriteResult.Done>();
@@ -112,8 +112,8 @@ public sealed class LaneTests
         var (write, hold) = await HoldAsync(cluster, 0);
         using (hold)
         {
-            var before = cluster[0].LastLogIndex;
-            while (cluster[0].FirstLogIndex <= before)
+            var before = cluster[0].Monitor.View.LastLogIndex;
+            while (cluster[0].Monitor.View.FirstLogIndex <= before)
             {
                 await DoAsync(cluster[0], new() { Database = Other, Statements = [Sql("INSERT INTO t VALUES (1)")] });
             }
@@ -168,7 +168,7 @@ public sealed class LaneTests
 
         var index = (await write).Should().BeOfType<WriteResult.Done>().Which.Index;
         (await DoAsync(cluster[1], keyed)).Index.Should().Be(index);
-        var verified = await cluster[0].VerifyAsync(repairs: false, Caller.Node, default);
+        var verified = await cluster[0].Verifications.VerifyAsync(repairs: false, Caller.Node, default);
         verified.Should().BeOfType<VerifyAnswer.Done>().Which.Result.Outcome.Should().Be(VerificationOutcome.Equal);
     }
 
@@ -224,7 +224,7 @@ public sealed class LaneTests
         await using var cluster = await StartAsync();
         var write = cluster[0]
             .Writes.WriteAsync(new() { Database = Other, Statements = [Sql(Endless)] }, TimeSpan.FromHours(1), null, default);
-        await cluster.UntilAsync(() => cluster[0].Queue is { PendingWrites: 1, LeaderWrites: 0 }, "the write runs");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue is { PendingWrites: 1, LeaderWrites: 0 }, "the write runs");
 
         await DoAsync(cluster[0], new() { Operation = new DropDatabaseOperation(Other, IfExists: false) });
 
@@ -236,7 +236,7 @@ public sealed class LaneTests
     public async Task A_long_write_that_a_restore_interrupts_is_not_executed_on_the_restored_data()
     {
         await using var cluster = await StartAsync();
-        var path = Path.Combine(Directory.CreateDirectory(cluster[0].Transfers.Folder).FullName, "restored.db");
+        var path = Path.Combine(Directory.CreateDirectory(cluster[0].TransferFolder.Path).FullName, "restored.db");
         using (var connection = PlainSqlite.Open(path))
         {
             // On this table, the statement would succeed at once.
@@ -247,10 +247,10 @@ public sealed class LaneTests
         var whileEmpty = Sql(Endless.Replace("FROM c)", "FROM c WHERE NOT EXISTS (SELECT * FROM t))", StringComparison.Ordinal));
         var write = cluster[0]
             .Writes.WriteAsync(new() { Database = Other, Statements = [whileEmpty] }, TimeSpan.FromHours(1), null, default);
-        await cluster.UntilAsync(() => cluster[0].Queue is { PendingWrites: 1, LeaderWrites: 0 }, "the write runs");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue is { PendingWrites: 1, LeaderWrites: 0 }, "the write runs");
 
         var restored = await cluster[0]
-            .Transfers.LoadAsync(path, Other, replaces: true, foreignKeys: true, new("127.0.0.1", null), asOf: null, default);
+            .Loader.LoadAsync(path, Other, replaces: true, foreignKeys: true, new("127.0.0.1", null), asOf: null, default);
 
         restored.Should().BeOfType<WriteResult.Done>();
         (await write).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Conflict);
@@ -266,7 +266,7 @@ public sealed class LaneTests
         await DoAsync(cluster[0], drop);
         await DoAsync(cluster[0], new() { Operation = new CreateDatabaseOperation(Other, IfNotExists: false) });
         await DoAsync(cluster[0], new() { Database = Other, Statements = [Sql("CREATE TABLE t(a)")] });
-        using var transaction = cluster[0].OpenTransaction(new() { Database = Other, Mode = TransactionMode.Immediate }, out _)!;
+        using var transaction = cluster[0].Transactions.Open(new() { Database = Other, Mode = TransactionMode.Immediate }, out _)!;
         await transaction.BeginAsync(_minute, default);
         var statement = transaction.RunAsync(Sql(Endless), TimeSpan.FromHours(1), default);
 
@@ -296,15 +296,15 @@ public sealed class LaneTests
             var revoked = await DoAsync(cluster[0], new() { Operation = new RevokeTokenOperation("old") });
 
             await cluster[1].Reads.QueryAsync("main", Sql("SELECT 1"), new(MinIndex: revoked.Index), new(_minute), default);
-            cluster[1].Tokens!.All.Select(token => token.Name).Should().Equal("app", "new");
+            cluster[1].Tokens.Current!.All.Select(token => token.Name).Should().Equal("app", "new");
 
             // The follower also answers changes of tokens, and a tenant's new token works there, but not for the old database.
             await DoAsync(cluster[0], new() { Operation = Token("next", 3) with { Role = TokenRole.Read, Databases = [Other] } });
-            (await cluster[1].ChangeTokensAsync(Token("brief", 4), Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
-            (await cluster[1].ChangeTokensAsync(new RevokeTokenOperation("brief"), Caller.Node, default))
+            (await cluster[1].Tokens.ChangeAsync(Token("brief", 4), Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
+            (await cluster[1].Tokens.ChangeAsync(new RevokeTokenOperation("brief"), Caller.Node, default))
                 .Should()
                 .BeOfType<WriteResult.Done>();
-            var callers = cluster[1].Tokens!.All.ToDictionary(token => token.Name, token => StoredToken.CallerOf("::1", token));
+            var callers = cluster[1].Tokens.Current!.All.ToDictionary(token => token.Name, token => StoredToken.CallerOf("::1", token));
             (await cluster[1].Reads.QueryAsync("main", Sql("SELECT 1"), default, new(_minute) { Caller = callers["app"] }, default))
                 .Should()
                 .BeOfType<QueryResult.Done>();
@@ -313,7 +313,7 @@ public sealed class LaneTests
                 .BeOfType<QueryResult.NotDone>()
                 .Which.Failure.Code.Should()
                 .Be(FailureCode.NotReady);
-            (await cluster[1].ChangeTokensAsync(new RevokeTokenOperation("next"), Caller.Node, default))
+            (await cluster[1].Tokens.ChangeAsync(new RevokeTokenOperation("next"), Caller.Node, default))
                 .Should()
                 .BeOfType<WriteResult.Done>();
 
@@ -322,15 +322,18 @@ public sealed class LaneTests
             await DoAsync(cluster[1], new() { Statements = [Sql("DELETE FROM w")] });
         }
 
-        await cluster.UntilAsync(() => cluster[1].AppliedIndex == cluster[1].CommitIndex, "the later entries are applied");
-        cluster[1].Tokens!.All.Select(token => token.Name).Should().Equal("app", "new");
+        await cluster.UntilAsync(
+            () => cluster[1].Monitor.View.AppliedIndex == cluster[1].Monitor.View.CommitIndex,
+            "the later entries are applied"
+        );
+        cluster[1].Tokens.Current!.All.Select(token => token.Name).Should().Equal("app", "new");
     }
 
     [Scenario]
     public async Task A_transaction_in_main_is_not_executed_again_because_of_other_entries()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options with { Log = new() { CheckpointEntries = 1 } });
-        using var transaction = cluster[1].OpenTransaction(new() { Mode = TransactionMode.Immediate }, out _)!;
+        using var transaction = cluster[1].Transactions.Open(new() { Mode = TransactionMode.Immediate }, out _)!;
         await transaction.BeginAsync(_minute, default);
         (await transaction.RunAsync(Sql(LargeInsert), _minute, default)).Failure.Should().BeNull();
 
@@ -356,7 +359,7 @@ public sealed class LaneTests
         var (write, hold) = await HoldAsync(cluster, 0);
         using (hold)
         {
-            using var transaction = cluster[1].OpenTransaction(new() { Mode = TransactionMode.Immediate }, out _)!;
+            using var transaction = cluster[1].Transactions.Open(new() { Mode = TransactionMode.Immediate }, out _)!;
 
             (await transaction.BeginAsync(TimeSpan.FromMilliseconds(200), default))!.Code.Should().Be(FailureCode.Timeout);
         }
@@ -368,7 +371,7 @@ public sealed class LaneTests
     public async Task A_rollback_stops_the_running_statement_of_its_transaction()
     {
         await using var cluster = await StartAsync();
-        var transaction = cluster[1].OpenTransaction(new() { Database = Other, Mode = TransactionMode.Immediate }, out _)!;
+        var transaction = cluster[1].Transactions.Open(new() { Database = Other, Mode = TransactionMode.Immediate }, out _)!;
         await transaction.BeginAsync(_minute, default);
         var statement = transaction.RunAsync(Sql(Endless), TimeSpan.FromHours(1), default);
         var waiting = await cluster[0]
@@ -390,9 +393,9 @@ public sealed class LaneTests
         {
             await write;
             var index = (await DoAsync(cluster[1], new() { Database = Other, Statements = [Sql("INSERT INTO t VALUES (1)")] })).Index;
-            var folder = Directory.CreateDirectory(cluster[1].Transfers.Folder).FullName;
+            var folder = Directory.CreateDirectory(cluster[1].TransferFolder.Path).FullName;
 
-            var (backups, _) = await cluster[1].Transfers.BackUpAsync(Other, isStrong: true, folder, default);
+            var (backups, _) = await cluster[1].Backups.BackUpAsync(Other, isStrong: true, folder, default);
 
             backups.Should().ContainSingle().Which.Index.Should().BeGreaterThanOrEqualTo(index.Value);
         }

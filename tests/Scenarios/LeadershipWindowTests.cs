@@ -44,10 +44,10 @@ public sealed class LeadershipWindowTests
     public async Task Writes_succeed_if_the_leader_changes_before_replication(int origin)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[Old].LastLogIndex;
+        var before = cluster[Old].Monitor.View.LastLogIndex;
         cluster.Network.Drop(m => m.From == Old && HasEntries(m));
         var write = cluster.InsertAsync(origin, "x");
-        await cluster.UntilAsync(() => cluster[Old].LastLogIndex > before, "the old leader has the entry");
+        await cluster.UntilAsync(() => cluster[Old].Monitor.View.LastLogIndex > before, "the old leader has the entry");
         cluster.Network.CutOff(Old);
         await cluster.ElectAsync(Next);
         if (origin != Old)
@@ -67,11 +67,11 @@ public sealed class LeadershipWindowTests
     public async Task Writes_succeed_if_the_leader_changes_after_replication_to_one_follower(int origin)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[Old].LastLogIndex;
+        var before = cluster[Old].Monitor.View.LastLogIndex;
         cluster.Network.Drop(m => m.From == Old && m.To == Other && HasEntries(m));
         cluster.Network.Drop(m => m.To == Old && Accepts(m, before));
         var write = cluster.InsertAsync(origin, "x");
-        await cluster.UntilAsync(() => cluster[Next].LastLogIndex > before, "the next leader has the entry");
+        await cluster.UntilAsync(() => cluster[Next].Monitor.View.LastLogIndex > before, "the next leader has the entry");
         cluster.Network.CutOff(Old);
         await cluster.ElectAsync(Next);
         if (origin != Old)
@@ -91,11 +91,11 @@ public sealed class LeadershipWindowTests
     public async Task Writes_succeed_if_the_leader_changes_after_replication_to_a_majority(int origin)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[Old].LastLogIndex;
+        var before = cluster[Old].Monitor.View.LastLogIndex;
         cluster.Network.Drop(m => m.To == Old && Accepts(m, before));
         var write = cluster.InsertAsync(origin, "x");
         await cluster.UntilAsync(
-            () => cluster[Next].LastLogIndex > before && cluster[Other].LastLogIndex > before,
+            () => cluster[Next].Monitor.View.LastLogIndex > before && cluster[Other].Monitor.View.LastLogIndex > before,
             "both followers have the entry"
         );
         await cluster.ElectAsync(Next);
@@ -110,11 +110,11 @@ public sealed class LeadershipWindowTests
     public async Task Committed_writes_survive_a_leader_crash_before_they_are_applied(int origin)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[Old].LastLogIndex;
+        var before = cluster[Old].Monitor.View.LastLogIndex;
         cluster.SaveDatabase(Old);
         cluster.Network.Drop(m => m.From == Old && m.Raft is AppendEntries { LeaderCommit: var commit } && commit > before);
         var write = cluster.InsertAsync(origin, "x");
-        await cluster.UntilAsync(() => cluster[Old].CommitIndex > before, "the leader knows that the entry is committed");
+        await cluster.UntilAsync(() => cluster[Old].Monitor.View.CommitIndex > before, "the leader knows that the entry is committed");
         await cluster.CrashAsync(Old);
         cluster.LoseUnsynced(Old);
         await cluster.ElectAsync(Next);
@@ -134,11 +134,11 @@ public sealed class LeadershipWindowTests
     public async Task Writes_succeed_if_the_leader_changes_before_the_origin_has_the_entry(int origin)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[Old].LastLogIndex;
+        var before = cluster[Old].Monitor.View.LastLogIndex;
         var third = 3 - origin;
         cluster.Network.Drop(m => m.To == origin && HasEntries(m));
         var write = cluster.InsertAsync(origin, "x");
-        await cluster.UntilAsync(() => cluster[third].AcknowledgedIndex > before, "the majority has applied the entry");
+        await cluster.UntilAsync(() => cluster[third].Position.Acknowledged > before, "the majority has applied the entry");
         cluster.Network.Heal();
         cluster.Network.CutOff(Old);
         await cluster.ElectAsync(third);
@@ -170,7 +170,7 @@ public sealed class LeadershipWindowTests
         var writes = Enumerable.Range(0, 60).Select(i => cluster.InsertAsync(i % 3, $"x{i}")).ToList();
         await cluster[Old].DrainAsync();
         writes.AddRange(Enumerable.Range(60, 60).Select(i => cluster.InsertAsync(i % 3, $"x{i}")));
-        cluster[Old].Role.Should().NotBe(Role.Leader);
+        cluster[Old].Monitor.View.Role.Should().NotBe(Role.Leader);
         foreach (var write in writes)
         {
             Done(await write);

@@ -19,13 +19,13 @@ public sealed class LongStatementTests
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         var node = cluster[0];
-        node.TimeoutOf(null, Token(TokenRole.Admin)).Should().Be(node.RequestTimeout);
-        node.TimeoutOf(TimeSpan.FromSeconds(1), Token(TokenRole.Read)).Should().Be(TimeSpan.FromSeconds(1));
-        node.TimeoutOf(_hour, Token(TokenRole.Write)).Should().Be(node.RequestTimeout);
-        node.TimeoutOf(_hour, Token(TokenRole.Schema)).Should().Be(_hour);
-        node.TimeoutOf(100 * _hour, Token(TokenRole.Admin)).Should().Be(6 * _hour);
-        node.TimeoutOf(_hour, token: null).Should().Be(_hour);
-        node.TimeoutOf(_hour, Token(TokenRole.Schema, "tenant")).Should().Be(node.RequestTimeout);
+        node.Timeouts.Of(null, Token(TokenRole.Admin)).Should().Be(node.Timeouts.Default);
+        node.Timeouts.Of(TimeSpan.FromSeconds(1), Token(TokenRole.Read)).Should().Be(TimeSpan.FromSeconds(1));
+        node.Timeouts.Of(_hour, Token(TokenRole.Write)).Should().Be(node.Timeouts.Default);
+        node.Timeouts.Of(_hour, Token(TokenRole.Schema)).Should().Be(_hour);
+        node.Timeouts.Of(100 * _hour, Token(TokenRole.Admin)).Should().Be(6 * _hour);
+        node.Timeouts.Of(_hour, token: null).Should().Be(_hour);
+        node.Timeouts.Of(_hour, Token(TokenRole.Schema, "tenant")).Should().Be(node.Timeouts.Default);
 
         static StoredToken Token(TokenRole role, params string[] databases) => new("token", role, databases, 0, null, new byte[32]);
     }
@@ -35,13 +35,13 @@ public sealed class LongStatementTests
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         await cluster.SettleAsync();
-        var before = cluster[0].AppliedIndex;
+        var before = cluster[0].Monitor.View.AppliedIndex;
         var endless = new WriteCommand { Statements = [ScenarioCluster.Sql($"{Endless} INSERT INTO w SELECT i, i FROM n WHERE i < 0")] };
         var write = cluster[2].Writes.WriteAsync(endless, _hour, null, default);
         await UntilReceivedAsync(0);
 
         await cluster.ElectAsync(1);
-        await cluster.UntilAsync(() => cluster[0].AppliedIndex > before, "the former leader applies entries");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.AppliedIndex > before, "the former leader applies entries");
         await UntilReceivedAsync(1);
         await cluster.StopAsync(2);
         await cluster.StopAsync(1);
@@ -65,7 +65,7 @@ public sealed class LongStatementTests
         );
         await cluster.SettleAsync();
         var mode = isOnLeader ? TransactionMode.Immediate : TransactionMode.ReadOnly;
-        using var transaction = cluster[1].OpenTransaction(new() { Mode = mode, Client = "127.0.0.1" }, out _)!;
+        using var transaction = cluster[1].Transactions.Open(new() { Mode = mode, Client = "127.0.0.1" }, out _)!;
         (await transaction.BeginAsync(_hour, default)).Should().BeNull();
 
         var stopped = await transaction.RunAsync(ScenarioCluster.Sql($"{Endless} SELECT count(*) FROM n"), 1.1 * max, default);

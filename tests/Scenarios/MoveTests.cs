@@ -12,21 +12,24 @@ public sealed class MoveTests
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         await cluster.CrashAsync(2);
-        (await cluster[0].MoveMemberAsync(new(1), "http://first-move", Caller.Node, default)).Should().BeNull();
-        (await cluster[0].MoveMemberAsync(new(1), "http://second-move", Caller.Node, default)).Should().BeNull();
+        (await cluster[0].Members.MoveAsync(new(1), "http://first-move", Caller.Node, default)).Should().BeNull();
+        (await cluster[0].Members.MoveAsync(new(1), "http://second-move", Caller.Node, default)).Should().BeNull();
         if (losesDisk)
         {
             cluster.Wipe(2);
         }
 
         await cluster.StartAsync(2, (1, "http://given"));
-        await cluster.UntilAsync(() => cluster[2].AddressOf(new(1)) == "http://second-move", "node 2 knows what was recorded");
-        await cluster.UntilAsync(() => cluster[2].Membership.Find(new(2)) is { IsVoter: true } && cluster[2].IsMember, "node 2 is a voter");
+        await cluster.UntilAsync(() => cluster[2].Topology.AddressOf(new(1)) == "http://second-move", "node 2 knows what was recorded");
+        await cluster.UntilAsync(
+            () => cluster[2].Topology.Membership.Find(new(2)) is { IsVoter: true } && cluster[2].Monitor.View.IsMember,
+            "node 2 is a voter"
+        );
         await cluster.SettleAsync();
         cluster.Network.AddressDialled(2, 1).Should().Be("http://given");
         cluster.Network.AddressDialled(0, 1).Should().Be("http://second-move");
 
-        (await cluster[0].MoveMemberAsync(new(1), "http://third-move", Caller.Node, default)).Should().BeNull();
+        (await cluster[0].Members.MoveAsync(new(1), "http://third-move", Caller.Node, default)).Should().BeNull();
         await cluster.UntilAsync(() => cluster.Network.AddressDialled(2, 1) == "http://third-move", "a move that is recorded now counts");
     }
 
@@ -34,7 +37,7 @@ public sealed class MoveTests
     public async Task A_leader_applies_address_changes_made_while_it_is_running()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        (await cluster[0].MoveMemberAsync(new(1), "http://first-move", Caller.Node, default)).Should().BeNull();
+        (await cluster[0].Members.MoveAsync(new(1), "http://first-move", Caller.Node, default)).Should().BeNull();
         await cluster.CrashAsync(0);
         await cluster.ElectAsync(1);
         await cluster.StartAsync(0, (1, "http://given"));
@@ -43,7 +46,7 @@ public sealed class MoveTests
         await cluster.SettleAsync();
         cluster.Network.AddressDialled(0, 1).Should().Be("http://given");
 
-        (await cluster[0].MoveMemberAsync(new(1), "http://second-move", Caller.Node, default)).Should().BeNull();
+        (await cluster[0].Members.MoveAsync(new(1), "http://second-move", Caller.Node, default)).Should().BeNull();
 
         cluster.Network.AddressDialled(0, 1).Should().Be("http://second-move");
     }

@@ -161,7 +161,7 @@ public sealed class OutboxTests
         else
         {
             // A new token with the same name must not count.
-            (await cluster[0].ChangeTokensAsync(new RevokeTokenOperation("till"), Caller.Node, default))
+            (await cluster[0].Tokens.ChangeAsync(new RevokeTokenOperation("till"), Caller.Node, default))
                 .Should()
                 .BeOfType<WriteResult.Done>();
             await CreateTokenAsync(cluster, "till");
@@ -246,7 +246,7 @@ public sealed class OutboxTests
     {
         var hash = RandomNumberGenerator.GetBytes(CreateTokenOperation.HashBytes);
         var create = new CreateTokenOperation(name, TokenRole.Admin, [], lifetimeMs, hash, MustBeFirst: false);
-        (await cluster[0].ChangeTokensAsync(create, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[0].Tokens.ChangeAsync(create, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
         return hash;
     }
 }

@@ -73,7 +73,7 @@ public sealed class QueryHistoryTests
         cluster.Wipe(2);
         await cluster.StartAsync(2);
         await cluster.UntilAsync(
-            () => cluster[2].IsReady && cluster[2].AcknowledgedIndex >= cluster[0].AcknowledgedIndex,
+            () => cluster[2].Readiness.IsReady && cluster[2].Position.Acknowledged >= cluster[0].Position.Acknowledged,
             "the emptied node is back"
         );
         (await ReadAsync(cluster, 2, "SELECT * FROM queries")).Should().Equal(await ReadAsync(cluster, 0, "SELECT * FROM queries"));
@@ -87,7 +87,7 @@ public sealed class QueryHistoryTests
         await cluster.CrashAsync(0);
         cluster.DeleteDatabase(0, "history_query");
         await cluster.StartAsync(0);
-        await cluster.UntilAsync(() => cluster[0].IsReady, "the node is back");
+        await cluster.UntilAsync(() => cluster[0].Readiness.IsReady, "the node is back");
         await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("It was recreated")));
         await DoAsync(cluster[0], "main", "INSERT INTO t VALUES (1)");
         (await ReadAsync(cluster, 0, "SELECT query FROM queries ORDER BY id"))[^1].Should().Be("INSERT INTO t VALUES (1)");
@@ -151,9 +151,9 @@ public sealed class QueryHistoryTests
                 Writes = ScenarioCluster.Options.Writes with { RecordsReads = n == 1 },
             }
         );
-        cluster[1].RecordRead("10.0.0.1", null, "history_query", "SELECT * FROM queries");
-        cluster[1].RecordRead("10.0.0.1", null, "main", "SELECT 7");
-        cluster[2].RecordRead("10.0.0.2", null, "main", "SELECT 8");
+        cluster[1].Recorder.Add("10.0.0.1", null, "history_query", "SELECT * FROM queries");
+        cluster[1].Recorder.Add("10.0.0.1", null, "main", "SELECT 7");
+        cluster[2].Recorder.Add("10.0.0.2", null, "main", "SELECT 8");
         await Wait.UntilAsync("the read is recorded", async () =>
             (await ReadAsync(cluster, 0, "SELECT 1 FROM queries WHERE operation = 'SELECT'")).Count == 1
         );
@@ -176,7 +176,7 @@ public sealed class QueryHistoryTests
         }
 
         var write = node.Writes.WriteAsync(new() { Statements = [TestDatabase.Sql(Slow)] }, TimeSpan.FromSeconds(3), memory: null, default);
-        await cluster.UntilAsync(() => node.Queue.LeaderWrites == 0, "the write is being executed");
+        await cluster.UntilAsync(() => node.Monitor.View.Queue.LeaderWrites == 0, "the write is being executed");
 
         var query = TestDatabase.Sql("SELECT 1 FROM queries");
         var result = await node.Reads.QueryAsync(
@@ -186,7 +186,7 @@ public sealed class QueryHistoryTests
             new(TimeSpan.FromSeconds(0.1)),
             default
         );
-        using var transaction = node.OpenTransaction(new() { Database = "history_query", Mode = TransactionMode.ReadOnly }, out _)!;
+        using var transaction = node.Transactions.Open(new() { Database = "history_query", Mode = TransactionMode.ReadOnly }, out _)!;
         var refusal = await transaction.BeginAsync(TimeSpan.FromSeconds(0.1), default);
 
         // If the history was committed just before the write, they do not wait at all.
@@ -203,7 +203,7 @@ public sealed class QueryHistoryTests
 
     private static async Task<IReadOnlyList<string>> ReadAsync(ScenarioCluster cluster, int node, string sql)
     {
-        var index = cluster[0].AcknowledgedIndex;
+        var index = cluster[0].Position.Acknowledged;
         var result = await cluster[node].QueryAsync("history_query", TestDatabase.Sql(sql), isStrong: false, index, default);
         return
         [

@@ -36,7 +36,7 @@ public sealed class ReadTests
         for (var i = 0; i < 30; i++)
         {
             Done(await cluster.InsertAsync(i % 3, $"x{i:00}"));
-            var (_, failure) = await cluster[(i + otherNode) % 3].Transfers.BackUpAsync("main", isStrong, folder.FullName, default);
+            var (_, failure) = await cluster[(i + otherNode) % 3].Backups.BackUpAsync("main", isStrong, folder.FullName, default);
             failure.Should().BeNull();
             var path = DatabaseFile.PathIn(folder.FullName, "main");
             using (var copy = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly))
@@ -60,8 +60,8 @@ public sealed class ReadTests
         await cluster.CrashAsync(0);
         await cluster.CrashAsync(1);
 
-        var (_, failure) = await cluster[2].Transfers.BackUpAsync(name: null, isStrong: true, folder.FullName, default);
-        var (local, _) = await cluster[2].Transfers.BackUpAsync(name: null, isStrong: false, folder.FullName, default);
+        var (_, failure) = await cluster[2].Backups.BackUpAsync(name: null, isStrong: true, folder.FullName, default);
+        var (local, _) = await cluster[2].Backups.BackUpAsync(name: null, isStrong: false, folder.FullName, default);
 
         failure!.Code.Should().Be(FailureCode.NoQuorum);
         failure.Detail.Should().StartWith("No backup was made");

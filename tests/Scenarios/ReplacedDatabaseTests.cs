@@ -43,11 +43,11 @@ public sealed class ReplacedDatabaseTests
         Done(await cluster[0].Writes.SubmitAsync(new CreateDatabaseOperation("written", false), Caller.Node, default));
         Done(await cluster[0].WriteAsync("written", [ScenarioCluster.Sql("CREATE TABLE t AS SELECT 1")], false, null, default));
         var backup = await BackUpAsync(cluster, "written");
-        var before = cluster[0].AcknowledgedIndex.Value;
+        var before = cluster[0].Position.Acknowledged.Value;
 
         await RestoreAsync(cluster, backup, name);
 
-        (await cluster[0].Reads.ReadChangesAsync(name, new(before), default)).Should().BeOfType<ChangesResult.Gone>();
+        (await cluster[0].Changes.ReadChangesAsync(name, new(before), default)).Should().BeOfType<ChangesResult.Gone>();
     }
 
     [Scenario]
@@ -62,20 +62,20 @@ public sealed class ReplacedDatabaseTests
 
         await RestoreAsync(cluster, backup, "main");
 
-        (await cluster[0].Reads.ReadChangesAsync("main", new(before), default)).Should().BeOfType<ChangesResult.Gone>();
+        (await cluster[0].Changes.ReadChangesAsync("main", new(before), default)).Should().BeOfType<ChangesResult.Gone>();
     }
 
     private static async Task<string> BackUpAsync(ScenarioCluster cluster, string name)
     {
         var folder = Directory.CreateDirectory(Path.Combine(cluster.Folder, "backups")).FullName;
-        (await cluster[0].Transfers.BackUpAsync(name, isStrong: true, folder, default)).Failure.Should().BeNull();
+        (await cluster[0].Backups.BackUpAsync(name, isStrong: true, folder, default)).Failure.Should().BeNull();
         return DatabaseFile.PathIn(folder, name);
     }
 
     private static async Task RestoreAsync(ScenarioCluster cluster, string path, string name)
     {
-        ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Extensions, [], default).Should().BeNull();
-        var restored = await cluster[0].Transfers.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
+        ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
+        var restored = await cluster[0].Loader.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
         restored.Should().BeOfType<WriteResult.Done>();
     }
 }

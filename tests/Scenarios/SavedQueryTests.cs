@@ -22,11 +22,11 @@ public sealed class SavedQueryTests
         await cluster.SettleAsync();
         for (var node = 0; node < cluster.Size; node++)
         {
-            cluster[node].SavedQueries.Should().Equal(new("main", "a", "SELECT 2"), new SavedQuery("main", "b", "SELECT 3"));
+            cluster[node].Databases.SavedQueries.Should().Equal(new("main", "a", "SELECT 2"), new SavedQuery("main", "b", "SELECT 3"));
         }
 
         await DoAsync(cluster, 2, new DeleteQueryOperation("main", "a"));
-        cluster[2].SavedQueries.Should().Equal(new SavedQuery("main", "b", "SELECT 3"));
+        cluster[2].Databases.SavedQueries.Should().Equal(new SavedQuery("main", "b", "SELECT 3"));
         await cluster.CheckAsync();
     }
 
@@ -42,7 +42,7 @@ public sealed class SavedQueryTests
             .BeOfType<WriteResult.NotDone>()
             .Which.Failure.Code.Should()
             .Be(FailureCode.Conflict);
-        cluster[0].SavedQueries.Should().HaveCount(2);
+        cluster[0].Databases.SavedQueries.Should().HaveCount(2);
         await DoAsync(cluster, 0, new CreateDatabaseOperation("other", IfNotExists: false));
         await DoAsync(cluster, 0, new SaveQueryOperation(new("other", "a", sql)));
         await DoAsync(cluster, 0, new SaveQueryOperation(new("main", "b", sql[1..])));

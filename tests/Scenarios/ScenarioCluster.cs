@@ -85,7 +85,8 @@ internal sealed class ScenarioCluster : SimulatedCluster
         await cluster.UntilAsync(
             () =>
                 cluster.Running.All(n =>
-                    (n.IsReady || n.AwaitsRestore) && n.Membership.Members.All(m => m is { IsVoter: true, LogId: not 0 })
+                    (n.Readiness.IsReady || n.Readiness.AwaitsRestore)
+                    && n.Topology.Membership.Members.All(m => m is { IsVoter: true, LogId: not 0 })
                 ),
             "the membership is recorded, so that no more entries come by themselves"
         );
@@ -174,7 +175,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
         await UntilAsync(
             () =>
             {
-                if (nodes.Any(n => this[n].Role == Role.Leader))
+                if (nodes.Any(n => this[n].Monitor.View.Role == Role.Leader))
                 {
                     return true;
                 }
@@ -187,7 +188,11 @@ internal sealed class ScenarioCluster : SimulatedCluster
                     var node = asked[turn++ % asked.Length];
                     var other = (node + 1) % Size;
                     Network.Inject(
-                        new(other, node, new Node.Transport.RaftPeerMessage(new TimeoutNow(new(other), new(node), this[node].Term)))
+                        new(
+                            other,
+                            node,
+                            new Node.Transport.RaftPeerMessage(new TimeoutNow(new(other), new(node), this[node].Monitor.View.Term))
+                        )
                     );
                 }
 
@@ -293,10 +298,10 @@ internal sealed class ScenarioCluster : SimulatedCluster
     /// <summary>Waits until the cluster <see cref="SimulatedCluster.IsSettled"/>.</summary>
     public async Task SettleAsync()
     {
-        await UntilAsync(() => IsSettled() && !Running.Any(node => node.Repair is { IsCatchingUp: true }), "all nodes agree");
+        await UntilAsync(() => IsSettled() && !Running.Any(node => node.Monitor.View.Repair is { IsCatchingUp: true }), "all nodes agree");
 
         // The last write may have been answered before it was committed to the files.
-        await Task.WhenAll(Running.Select(n => n.WaitForAsync(null, n.AcknowledgedIndex, default)));
+        await Task.WhenAll(Running.Select(n => n.Position.WaitForAsync(null, n.Position.Acknowledged, default)));
     }
 
     /// <summary>
@@ -359,7 +364,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
     }
 
     private SqliteLibrary LibraryOf(ClusterNode node) =>
-        OptionsOf(node.Id.Value).SqliteLibraries.First(library => library.Version == node.SqliteVersion);
+        OptionsOf(node.Id.Value).SqliteLibraries.First(library => library.Version == node.Databases.SqliteVersion);
 
     /// <summary>A single node must start its own election, so it uses the normal timeouts.</summary>
     private ReplicationOptions OptionsOf(int node) => Size > 1 ? _options(node) : _options(node) with { Raft = new() };

@@ -20,7 +20,7 @@ public sealed class SchemaPolicyTests
 
         await SetPolicyAsync(cluster, 2, SchemaPolicy.Forward);
         Done(await CreateTableAsync(cluster, 1, "one"));
-        using (var transaction = cluster[2].OpenTransaction(new() { Mode = TransactionMode.Immediate }, out _)!)
+        using (var transaction = cluster[2].Transactions.Open(new() { Mode = TransactionMode.Immediate }, out _)!)
         {
             (await transaction.BeginAsync(_limit, default)).Should().BeNull();
             (await transaction.RunAsync(ScenarioCluster.Sql("CREATE TABLE two(a)"), _limit, default)).Failure.Should().BeNull();
@@ -31,7 +31,7 @@ public sealed class SchemaPolicyTests
         await cluster.StartAsync(1);
         await cluster.SettleAsync();
         (await cluster.UserTablesAsync(1)).Should().Equal("one", "two", "w");
-        cluster[1].SchemaPolicy.Should().Be(SchemaPolicy.Forward, "it is stored");
+        cluster[1].Topology.SchemaPolicy.Should().Be(SchemaPolicy.Forward, "it is stored");
 
         await SetPolicyAsync(cluster, 0, SchemaPolicy.Master);
         (await CreateTableAsync(cluster, 1, "late"))
@@ -55,10 +55,10 @@ public sealed class SchemaPolicyTests
         await cluster.ElectAsync(1);
         await cluster.CrashAsync(0);
         Done(await CreateTableAsync(cluster, 2, "meanwhile"));
-        await cluster.UntilAsync(() => cluster[2].Master == new Node.Raft.NodeId(1), "the leader is the master");
+        await cluster.UntilAsync(() => cluster[2].Topology.Master == new Node.Raft.NodeId(1), "the leader is the master");
         await cluster.StartAsync(0);
         await cluster.SettleAsync();
-        cluster[0].Master.Should().Be(new Node.Raft.NodeId(1));
+        cluster[0].Topology.Master.Should().Be(new Node.Raft.NodeId(1));
         Done(await CreateTableAsync(cluster, 0, "back"));
         await cluster.CheckAsync();
     }

@@ -24,7 +24,7 @@ public sealed class SlowDiskTests
     public async Task Large_writes_on_the_leader_do_not_cause_an_election()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _options);
-        var term = cluster[0].Term;
+        var term = cluster[0].Monitor.View.Term;
         using (var hold = DiskFault.Hold(cluster.FolderOf(0).RaftLogPath, FaultyCall.Write))
         {
             _ = cluster.InsertAsync(0, _large);
@@ -34,7 +34,7 @@ public sealed class SlowDiskTests
         }
 
         await cluster.CheckAsync();
-        (cluster[0].Role, cluster[0].Term).Should().Be((Role.Leader, term));
+        (cluster[0].Monitor.View.Role, cluster[0].Monitor.View.Term).Should().Be((Role.Leader, term));
 
         int HeartbeatCount(int to) =>
             cluster.Network.Sent.Count(l => l is { From: 0, Raft: AppendEntries { Entries.Count: 0 } } && l.To == to);
@@ -44,7 +44,7 @@ public sealed class SlowDiskTests
     public async Task Large_writes_on_followers_do_not_cause_an_election()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _options);
-        var term = cluster[0].Term;
+        var term = cluster[0].Monitor.View.Term;
         using (var one = DiskFault.Hold(cluster.FolderOf(1).RaftLogPath, FaultyCall.Write))
         using (var other = DiskFault.Hold(cluster.FolderOf(2).RaftLogPath, FaultyCall.Write))
         {
@@ -55,7 +55,7 @@ public sealed class SlowDiskTests
         }
 
         await cluster.CheckAsync();
-        (cluster[0].Role, cluster[0].Term).Should().Be((Role.Leader, term));
+        (cluster[0].Monitor.View.Role, cluster[0].Monitor.View.Term).Should().Be((Role.Leader, term));
 
         int AnswerCount() => cluster.Network.Sent.Count(l => l is { From: 1, To: 0, Raft: AppendEntriesAccepted });
     }
@@ -68,7 +68,10 @@ public sealed class SlowDiskTests
         {
             _ = cluster.InsertAsync(0, "little");
             await cluster.UntilAsync(() => hold.HeldCount > 0, "the disk hangs");
-            await cluster.UntilAsync(() => cluster[1].Role == Role.Leader || cluster[2].Role == Role.Leader, "another leads");
+            await cluster.UntilAsync(
+                () => cluster[1].Monitor.View.Role == Role.Leader || cluster[2].Monitor.View.Role == Role.Leader,
+                "another leads"
+            );
             (await cluster.InsertAsync(1, "without it")).Should().BeOfType<WriteResult.Done>();
         }
 

@@ -20,7 +20,7 @@ public sealed class SnapshotTests
         await InsertAsync(cluster, 0, "x", 300);
         await cluster.SettleAsync();
         await cluster.UntilAsync(
-            () => Enumerable.Range(0, 3).All(n => cluster[n].LastLogIndex - cluster[n].FirstLogIndex < 60),
+            () => Enumerable.Range(0, 3).All(n => cluster[n].Monitor.View.LastLogIndex - cluster[n].Monitor.View.FirstLogIndex < 60),
             "the logs are cut"
         );
         await cluster.CheckAsync();
@@ -31,12 +31,14 @@ public sealed class SnapshotTests
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs, size: 1);
         await InsertAsync(cluster, 0, "before", 30);
-        var (syncs, index) = (cluster[0].Counters.LogSyncs, cluster[0].LastLogIndex);
+        var (syncs, index) = (cluster[0].Monitor.View.Counters.LogSyncs, cluster[0].Monitor.View.LastLogIndex);
 
         await InsertAsync(cluster, 0, "x", 200);
 
-        var entries = cluster[0].LastLogIndex - index;
-        (cluster[0].Counters.LogSyncs - syncs).Should().BeInRange(entries, entries + (entries / _shortLogs.Log.CheckpointEntries) + 2);
+        var entries = cluster[0].Monitor.View.LastLogIndex - index;
+        (cluster[0].Monitor.View.Counters.LogSyncs - syncs)
+            .Should()
+            .BeInRange(entries, entries + (entries / _shortLogs.Log.CheckpointEntries) + 2);
     }
 
     [Scenario]
@@ -46,11 +48,11 @@ public sealed class SnapshotTests
         await InsertAsync(cluster, 0, "before", 5);
         await cluster.CrashAsync(2);
         await InsertAsync(cluster, 1, "away", 200);
-        var reached = cluster[0].AcknowledgedIndex;
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(100), "the leader's log is cut");
+        var reached = cluster[0].Position.Acknowledged;
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > new LogIndex(100), "the leader's log is cut");
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
-        cluster[2].FirstLogIndex.Should().BeGreaterThan(new LogIndex(100), "its log begins behind the snapshot");
+        await cluster.UntilAsync(() => cluster[2].Position.Acknowledged >= reached, "the node has caught up");
+        cluster[2].Monitor.View.FirstLogIndex.Should().BeGreaterThan(new LogIndex(100), "its log begins behind the snapshot");
         await InsertAsync(cluster, 2, "after", 5);
         await cluster.CheckAsync();
     }
@@ -61,14 +63,14 @@ public sealed class SnapshotTests
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
         await cluster.CrashAsync(1);
         await InsertAsync(cluster, 0, "x", 200);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(100), "the leader's log is cut");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > new LogIndex(100), "the leader's log is cut");
         cluster.Wipe(1);
         await cluster.StartAsync(1);
-        var reached = cluster[0].AcknowledgedIndex;
-        await cluster.UntilAsync(() => cluster[1].AcknowledgedIndex >= reached, "the node has caught up");
+        var reached = cluster[0].Position.Acknowledged;
+        await cluster.UntilAsync(() => cluster[1].Position.Acknowledged >= reached, "the node has caught up");
         await cluster.CrashAsync(1);
         await cluster.StartAsync(1);
-        await cluster.UntilAsync(() => cluster[1].IsReady, "the node is taken in again");
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsReady, "the node is taken in again");
         await InsertAsync(cluster, 1, "y", 3);
         await cluster.CheckAsync();
     }
@@ -83,10 +85,10 @@ public sealed class SnapshotTests
         await cluster.SettleAsync();
         await cluster.CrashAsync(1);
         cluster.Wipe(1);
-        var reached = cluster[0].AcknowledgedIndex;
+        var reached = cluster[0].Position.Acknowledged;
         await cluster.StartAsync(1);
         await cluster.UntilAsync(
-            () => cluster[1].AcknowledgedIndex >= reached && cluster[1].IsReady,
+            () => cluster[1].Position.Acknowledged >= reached && cluster[1].Readiness.IsReady,
             "the node has caught up, and is taken in again"
         );
         await InsertAsync(cluster, 1, "y", 3);
@@ -99,10 +101,10 @@ public sealed class SnapshotTests
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
         await cluster.CrashAsync(2);
         await InsertAsync(cluster, 0, "x", 100);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(20), "the leader's log is cut");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > new LogIndex(20), "the leader's log is cut");
         await cluster.StartAsync(2);
-        var reached = cluster[0].AcknowledgedIndex;
-        await cluster.UntilAsync(() => cluster[2].AcknowledgedIndex >= reached, "the node has caught up");
+        var reached = cluster[0].Position.Acknowledged;
+        await cluster.UntilAsync(() => cluster[2].Position.Acknowledged >= reached, "the node has caught up");
 
         await cluster.UntilAsync(() => cluster.SnapshotFiles(2).Length == 0, "what was installed became the database, the marker is gone");
     }
@@ -113,7 +115,7 @@ public sealed class SnapshotTests
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
         await cluster.CrashAsync(2);
         await InsertAsync(cluster, 0, "x", 60, bytes: 100_000);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(20), "the leader's log is cut");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > new LogIndex(20), "the leader's log is cut");
 
         // Drop every third chunk.
         var count = 0;
@@ -135,14 +137,14 @@ public sealed class SnapshotTests
         );
         await cluster.CrashAsync(2);
         await InsertAsync(cluster, 0, "x", 60);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > new LogIndex(20), "the leader's log is cut");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > new LogIndex(20), "the leader's log is cut");
 
         // The node requests chunks but receives none.
         var stall = cluster.Network.Drop(letter => letter.Message is SnapshotChunk);
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].SnapshotProgress is not null, "the snapshot is offered");
-        var (_, bytes) = cluster[2].SnapshotProgress!.Value;
-        var offered = cluster[0].AcknowledgedIndex;
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.SnapshotProgress is not null, "the snapshot is offered");
+        var (_, bytes) = cluster[2].Monitor.View.SnapshotProgress!.Value;
+        var offered = cluster[0].Position.Acknowledged;
         var written = 0L;
         for (var i = 0; written < 2 * Math.Max(bytes, LogOptions.KeptTails * 50_000); i++)
         {
@@ -153,8 +155,11 @@ public sealed class SnapshotTests
         }
 
         await InsertAsync(cluster, 0, "z", 30);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > offered + 10, "the log is cut although the snapshot was never fetched");
-        cluster[2].AcknowledgedIndex.Should().BeLessThan(new LogIndex(10));
+        await cluster.UntilAsync(
+            () => cluster[0].Monitor.View.FirstLogIndex > offered + 10,
+            "the log is cut although the snapshot was never fetched"
+        );
+        cluster[2].Position.Acknowledged.Should().BeLessThan(new LogIndex(10));
 
         stall.Remove();
         await cluster.CheckAsync();

@@ -28,7 +28,7 @@ public sealed class TemplateTests
         {
             using var copy = Connection.OpenReader(cluster.CopyDatabase(cluster[node], "copy"));
             copy.ReadTexts("SELECT debit.amount - credit.amount FROM debit, credit").Should().Equal("0");
-            cluster[node].HasForeignKeys("copy").Should().BeFalse("the template does not enforce them");
+            cluster[node].Databases.HasForeignKeys("copy").Should().BeFalse("the template does not enforce them");
         }
 
         await cluster.CheckAsync();
@@ -61,7 +61,7 @@ public sealed class TemplateTests
         await cluster.CrashAsync(1);
 
         await cluster.UntilAsync(() => StagedFiles(cluster).Length == 0, "the master drops it", TimeSpan.FromMinutes(2));
-        cluster[0].Databases.Should().NotContain("copy");
+        cluster[0].Databases.Names.Should().NotContain("copy");
         (await CopyAsync(cluster, 2, "copy")).Should().BeOfType<WriteResult.Done>();
     }
 
@@ -84,7 +84,9 @@ public sealed class TemplateTests
             Statements = [.. statements.Select(sql => ScenarioCluster.Sql(sql))],
             IsTransaction = true,
         };
-        (await cluster[0].Writes.WriteAsync(write, cluster[0].RequestTimeout, memory: null, default)).Should().BeOfType<WriteResult.Done>();
+        (await cluster[0].Writes.WriteAsync(write, cluster[0].Timeouts.Default, memory: null, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
     }
 
     private static Task<WriteResult> CopyAsync(
@@ -95,7 +97,7 @@ public sealed class TemplateTests
         bool ifNotExists = false
     ) =>
         cluster[node]
-            .Transfers.CopyAsync(
+            .Templates.CopyAsync(
                 new(name, "shop", ifNotExists),
                 new() { Caller = _application, IdempotencyKey = id },
                 TimeSpan.FromSeconds(30),

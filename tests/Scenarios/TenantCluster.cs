@@ -72,11 +72,11 @@ internal static class TenantCluster
     /// <summary>Writes <c>a</c> 50 times, and waits until nodes 0 and 1 lack the entries that node 2 needs next.</summary>
     public static async Task OutrunAsync(ScenarioCluster cluster)
     {
-        var missed = cluster[0].LastLogIndex.Next;
+        var missed = cluster[0].Monitor.View.LastLogIndex.Next;
         await WriteAsync(cluster, 0, "a", count: 50);
-        var last = cluster[0].LastLogIndex;
+        var last = cluster[0].Monitor.View.LastLogIndex;
         await cluster.UntilAsync(
-            () => cluster.Running.Take(2).All(node => node.FirstLogIndex > missed && node.AppliedIndex >= last),
+            () => cluster.Running.Take(2).All(node => node.Monitor.View.FirstLogIndex > missed && node.Monitor.View.AppliedIndex >= last),
             "the logs are truncated"
         );
     }
@@ -89,14 +89,17 @@ internal static class TenantCluster
     public static async Task RequireHealedAsync(ScenarioCluster cluster, string database, long value)
     {
         await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);
-        await cluster.UntilAsync(() => cluster.Running.All(node => node is { Repair: null, IsReady: true }), "all nodes are healed");
+        await cluster.UntilAsync(
+            () => cluster.Running.All(node => node is { Monitor.View.Repair: null, Readiness.IsReady: true }),
+            "all nodes are healed"
+        );
         foreach (var node in cluster.Running)
         {
             var found = (await QueryAsync(cluster, node.Id.Value, database)).Should().BeOfType<QueryResult.Done>().Subject;
             found.Rows.Rows.Select(row => row[0].Integer).Should().Equal([value], $"node {node.Id} has the good data");
         }
 
-        var verified = await cluster.Running.First().VerifyAsync(repairs: false, Caller.Node, default);
+        var verified = await cluster.Running.First().Verifications.VerifyAsync(repairs: false, Caller.Node, default);
         verified.Should().BeOfType<VerifyAnswer.Done>().Which.Result.HasFindings.Should().BeFalse();
         cluster.ThrowIfAnyNodeFailed();
     }

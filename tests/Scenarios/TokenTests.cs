@@ -17,19 +17,19 @@ public sealed class TokenTests
     public async Task A_restarted_node_learns_about_tokens_before_accepting_requests()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        await cluster.UntilAsync(() => cluster[2].Tokens is { All.Count: 0 }, "node 2 knows that there are no tokens");
+        await cluster.UntilAsync(() => cluster[2].Tokens.Current is { All.Count: 0 }, "node 2 knows that there are no tokens");
         await cluster.CrashAsync(2);
         await MakeFirstAsync(cluster);
 
         cluster.Network.CutOff(2);
         await cluster.StartAsync(2);
-        cluster[2].Tokens.Should().BeNull("there may be some by now");
-        cluster[2].IsReady.Should().BeFalse();
+        cluster[2].Tokens.Current.Should().BeNull("there may be some by now");
+        cluster[2].Readiness.IsReady.Should().BeFalse();
         cluster.Network.Heal();
         await cluster.UntilAsync(
             () =>
             {
-                var tokens = cluster[2].Tokens;
+                var tokens = cluster[2].Tokens.Current;
                 tokens?.All.Should().ContainSingle("before it knows of it, it knows nothing");
                 return tokens is not null;
             },
@@ -55,7 +55,7 @@ public sealed class TokenTests
                 .Writes.WriteAsync(
                     write with
                     {
-                        Caller = StoredToken.CallerOf("127.0.0.1", cluster[0].Tokens!.All[0]),
+                        Caller = StoredToken.CallerOf("127.0.0.1", cluster[0].Tokens.Current!.All[0]),
                     },
                     ScenarioCluster.Options.RequestTimeout,
                     null,
@@ -86,17 +86,17 @@ public sealed class TokenTests
                 [create, new RevokeTokenOperation("old"), create with { Hash = Enumerable.Repeat((byte)2, 32).ToArray() }]
         )
         {
-            (await cluster[0].ChangeTokensAsync(step, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
+            (await cluster[0].Tokens.ChangeAsync(step, Caller.Node, default)).Should().BeOfType<WriteResult.Done>();
         }
 
         // These calls pass no check on their own node, as if it had missed the revocation.
         Failure?[] failures =
         [
-            (await cluster[2].ChangeTokensAsync(create with { Name = "new" }, caller, default) as WriteResult.NotDone)?.Failure,
+            (await cluster[2].Tokens.ChangeAsync(create with { Name = "new" }, caller, default) as WriteResult.NotDone)?.Failure,
             (await cluster[2].Writes.SubmitAsync(new PromoteOperation(2), caller, default) as WriteResult.NotDone)?.Failure,
-            (await cluster[2].VerifyAsync(repairs: true, caller, default) as VerifyAnswer.NotDone)?.Failure,
-            await cluster[2].MoveMemberAsync(new(1), "http://elsewhere", caller, default),
-            await cluster[2].RemoveMemberAsync(new(1), caller, default),
+            (await cluster[2].Verifications.VerifyAsync(repairs: true, caller, default) as VerifyAnswer.NotDone)?.Failure,
+            await cluster[2].Members.MoveAsync(new(1), "http://elsewhere", caller, default),
+            await cluster[2].Members.RemoveAsync(new(1), caller, default),
         ];
 
         failures.Select(failure => failure?.Code).Should().AllBeEquivalentTo(FailureCode.Unauthorized);
@@ -143,7 +143,7 @@ public sealed class TokenTests
         );
         await MakeFirstAsync(cluster);
         await MakeAsync(cluster, "app", 1);
-        await cluster.UntilAsync(() => cluster[1].Tokens?.All.Count == 2, "node 1 knows the tokens");
+        await cluster.UntilAsync(() => cluster[1].Tokens.Current?.All.Count == 2, "node 1 knows the tokens");
         using var app = await BeginAsync(cluster[1], "app", mode);
         using var other = await BeginAsync(cluster[1], "admin", TransactionMode.ReadOnly);
 
@@ -160,7 +160,7 @@ public sealed class TokenTests
         }
         else
         {
-            (await cluster[0].ChangeTokensAsync(new RevokeTokenOperation("app"), Caller.Node, CancellationToken.None))
+            (await cluster[0].Tokens.ChangeAsync(new RevokeTokenOperation("app"), Caller.Node, CancellationToken.None))
                 .Should()
                 .BeOfType<WriteResult.Done>();
             await MakeAsync(cluster, "app", 3);
@@ -186,7 +186,7 @@ public sealed class TokenTests
     public async Task Transactions_without_a_token_end_when_tokens_become_required()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        using var transaction = cluster[1].OpenTransaction(new() { Mode = TransactionMode.Immediate, Client = "127.0.0.1" }, out _)!;
+        using var transaction = cluster[1].Transactions.Open(new() { Mode = TransactionMode.Immediate, Client = "127.0.0.1" }, out _)!;
         (await transaction.BeginAsync(ScenarioCluster.Options.RequestTimeout, CancellationToken.None)).Should().BeNull();
         await MakeFirstAsync(cluster);
         await cluster.UntilAsync(() => transaction.IsOver, "the transaction is over");
@@ -220,7 +220,10 @@ public sealed class TokenTests
         await MakeFirstAsync(cluster);
         await MakeAsync(cluster, "greedy", 1);
         await MakeAsync(cluster, "other", 2);
-        await cluster.UntilAsync(() => Enumerable.Range(0, 3).All(n => cluster[n].Tokens?.All.Count == 3), "all nodes know the tokens");
+        await cluster.UntilAsync(
+            () => Enumerable.Range(0, 3).All(n => cluster[n].Tokens.Current?.All.Count == 3),
+            "all nodes know the tokens"
+        );
 
         // One on each node, so that only the leader's limit applies.
         using var first = await BeginAsync(cluster[0], "greedy", TransactionMode.Immediate, "a");
@@ -249,9 +252,9 @@ public sealed class TokenTests
             Mode = mode,
             Database = database,
             Client = "127.0.0.1",
-            Token = node.Tokens!.All.Single(t => t.Name == token),
+            Token = node.Tokens.Current!.All.Single(t => t.Name == token),
         };
-        var transaction = node.OpenTransaction(options, out var failure);
+        var transaction = node.Transactions.Open(options, out var failure);
         failure.Should().BeNull();
         return transaction!;
     }
@@ -259,7 +262,7 @@ public sealed class TokenTests
     private static async Task MakeAsync(ScenarioCluster cluster, string name, byte hash) =>
         (
             await cluster[0]
-                .ChangeTokensAsync(
+                .Tokens.ChangeAsync(
                     new CreateTokenOperation(
                         name,
                         TokenRole.Write,
@@ -278,7 +281,7 @@ public sealed class TokenTests
     private static async Task MakeFirstAsync(ScenarioCluster cluster) =>
         (
             await cluster[0]
-                .ChangeTokensAsync(
+                .Tokens.ChangeAsync(
                     new CreateTokenOperation("admin", TokenRole.Admin, [], null, new byte[32], MustBeFirst: true),
                     Caller.Node,
                     CancellationToken.None

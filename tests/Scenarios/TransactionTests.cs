@@ -22,7 +22,7 @@ public sealed class TransactionTests
     public async Task Uncommitted_writes_are_visible_only_within_their_transaction(int node)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[0].LastLogIndex;
+        var before = cluster[0].Monitor.View.LastLogIndex;
         using var transaction = await BeginAsync(cluster[node], TransactionMode.Immediate);
         (await RunAsync(transaction, "INSERT INTO w(token, k) VALUES ('a', 1), ('b', 2)")).RowsAffected.Should().Be(2);
         (await RunAsync(transaction, "SELECT count(*), last_insert_rowid() FROM w"))
@@ -35,10 +35,10 @@ public sealed class TransactionTests
             .Equal(SqlValue.From(11));
         (await cluster.TokensAsync(0)).Should().BeEmpty();
         (await cluster.TokensAsync(node)).Should().BeEmpty();
-        cluster[0].LastLogIndex.Should().Be(before);
+        cluster[0].Monitor.View.LastLogIndex.Should().Be(before);
         Done(await transaction.CommitAsync(_limit, default));
         (await cluster.TokensAsync(node)).Should().Equal("a", "b");
-        cluster[0].LastLogIndex.Should().Be(before.Next, "it is one entry");
+        cluster[0].Monitor.View.LastLogIndex.Should().Be(before.Next, "it is one entry");
         await cluster.CheckAsync();
     }
 
@@ -50,7 +50,7 @@ public sealed class TransactionTests
         using var transaction = await BeginAsync(cluster[1], TransactionMode.Immediate);
         await RunAsync(transaction, "INSERT INTO w(token) VALUES ('first')");
         var waiting = Task.WhenAll(cluster.InsertAsync(1, new('a', 200)), cluster.InsertAsync(1, new('b', 200)));
-        await cluster.UntilAsync(() => cluster[0].Queue.LeaderWrites == 1, "one write fills the way to the leader");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == 1, "one write fills the way to the leader");
         var started = cluster.Loop.Now;
 
         Done(await transaction.CommitAsync(_limit, default));
@@ -64,13 +64,13 @@ public sealed class TransactionTests
     public async Task Rollback_releases_the_write_lock()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var before = cluster[0].LastLogIndex;
+        var before = cluster[0].Monitor.View.LastLogIndex;
         var first = await BeginAsync(cluster[1], TransactionMode.Immediate);
         await RunAsync(first, "INSERT INTO w(token) VALUES ('lost')");
         var second = BeginAsync(cluster[2], TransactionMode.Immediate);
-        await cluster.UntilAsync(() => cluster[0].Queue.LeaderWrites == 1, "it waits for the first");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == 1, "it waits for the first");
         var write = cluster.InsertAsync(1, "after");
-        await cluster.UntilAsync(() => cluster[0].Queue.LeaderWrites == 2, "so does the write");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == 2, "so does the write");
         second.IsCompleted.Should().BeFalse();
         write.IsCompleted.Should().BeFalse();
         first.Dispose();
@@ -80,7 +80,7 @@ public sealed class TransactionTests
         Done(await turn.CommitAsync(_limit, default));
         (await write).Should().BeOfType<WriteResult.Done>();
         (await cluster.TokensAsync(1, isStrong: true)).Should().Equal("after", "kept");
-        cluster[0].LastLogIndex.Value.Should().Be(before.Value + 2);
+        cluster[0].Monitor.View.LastLogIndex.Value.Should().Be(before.Value + 2);
         await cluster.CheckAsync();
     }
 
@@ -303,7 +303,7 @@ public sealed class TransactionTests
     public async Task Read_that_fails_takes_no_write_lock()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => PatientOptions);
-        using var transaction = cluster[1].OpenTransaction(new() { LocksAtFirstWrite = true, Client = "127.0.0.1" }, out _)!;
+        using var transaction = cluster[1].Transactions.Open(new() { LocksAtFirstWrite = true, Client = "127.0.0.1" }, out _)!;
         (await transaction.BeginAsync(_limit, default)).Should().BeNull();
 
         (await FailAsync(transaction, "SELECT * FROM missing")).Detail.Should().Be("no such table: missing");
@@ -317,7 +317,7 @@ public sealed class TransactionTests
         await using var cluster = await ScenarioCluster.StartAsync();
         cluster.Network.CutOff(2);
         Done(await cluster.InsertAsync(0, "acknowledged"));
-        using var transaction = cluster[2].OpenTransaction(new() { Mode = TransactionMode.ReadOnly, IsStrong = true }, out _)!;
+        using var transaction = cluster[2].Transactions.Open(new() { Mode = TransactionMode.ReadOnly, IsStrong = true }, out _)!;
 
         (await transaction.BeginAsync(TimeSpan.FromSeconds(1), default))!.Code.Should().Be(FailureCode.NoQuorum);
     }
@@ -382,10 +382,10 @@ public sealed class TransactionTests
         using var elsewhere = await BeginAsync(cluster[1], TransactionMode.Immediate, "shop");
         var queued = Enumerable
             .Range(0, 3)
-            .Select(_ => cluster[1].OpenTransaction(new() { Mode = TransactionMode.Immediate, Client = "127.0.0.1" }, out var _)!)
+            .Select(_ => cluster[1].Transactions.Open(new() { Mode = TransactionMode.Immediate, Client = "127.0.0.1" }, out var _)!)
             .ToList();
         var beginnings = queued.Select(t => t.BeginAsync(_limit, default)).ToList();
-        await cluster.UntilAsync(() => cluster[0].Queue.LeaderWrites == queued.Count, "they wait for the first");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == queued.Count, "they wait for the first");
 
         if (crashes)
         {
@@ -478,9 +478,9 @@ public sealed class TransactionTests
 
         // The entry reaches node 1, but the leader does not receive the confirmation.
         cluster.Network.Drop(m => m.To == 0 && m.Raft is Node.Raft.AppendEntriesAccepted);
-        var before = cluster[1].LastLogIndex;
+        var before = cluster[1].Monitor.View.LastLogIndex;
         var commit = transaction.CommitAsync(_limit, default);
-        await cluster.UntilAsync(() => cluster[1].LastLogIndex > before, "the entry is at node 1");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.LastLogIndex > before, "the entry is at node 1");
         cluster.Network.CutOff(0);
         await cluster.ElectAsync(1);
         Done(await commit);
@@ -492,7 +492,10 @@ public sealed class TransactionTests
         await cluster.SettleAsync();
         cluster.Network.Drop(m => m.From == 1 && m.Raft is Node.Raft.AppendEntries { Entries.Count: > 0 });
         var lost = other.CommitAsync(_limit, default);
-        await cluster.UntilAsync(() => cluster[1].LastLogIndex > cluster[2].LastLogIndex, "the leader alone has it");
+        await cluster.UntilAsync(
+            () => cluster[1].Monitor.View.LastLogIndex > cluster[2].Monitor.View.LastLogIndex,
+            "the leader alone has it"
+        );
         cluster.Network.CutOff(1);
         await cluster.ElectAsync(2);
         (await lost).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.TransactionLost);
@@ -519,18 +522,18 @@ public sealed class TransactionTests
                 .Range(0, 2)
                 .Select(_ =>
                     cluster[node]
-                        .OpenTransaction(new() { Mode = TransactionMode.Immediate }, out var _)!
+                        .Transactions.Open(new() { Mode = TransactionMode.Immediate }, out var _)!
                         .BeginAsync(_limit, cancellation.Token)
                 ),
         ];
-        await cluster.UntilAsync(() => cluster[0].Queue.LeaderWrites == 2, "both wait for the first");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == 2, "both wait for the first");
         cancellation.Cancel();
         foreach (var begin in waiting)
         {
             await FluentActions.Awaiting(() => begin).Should().ThrowAsync<OperationCanceledException>();
         }
 
-        await cluster.UntilAsync(() => cluster[0].Queue.LeaderWrites == 0, "both have finished");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == 0, "both have finished");
         first.Dispose();
         Done(await cluster.InsertAsync(node, "next").WaitAsync(_limit, cluster.Time));
         await cluster.CheckAsync();
@@ -572,7 +575,7 @@ public sealed class TransactionTests
         );
         var held = cluster.Network.Hold(l => l.Message is TransactionRequest { Start: not null });
         using var cancellation = new CancellationTokenSource();
-        var begin = cluster[1].OpenTransaction(new() { Mode = TransactionMode.Immediate }, out _)!.BeginAsync(_limit, cancellation.Token);
+        var begin = cluster[1].Transactions.Open(new() { Mode = TransactionMode.Immediate }, out _)!.BeginAsync(_limit, cancellation.Token);
         await cluster.UntilAsync(() => held.Count > 0, "the begin is on its way");
         cancellation.Cancel();
         await FluentActions.Awaiting(() => begin).Should().ThrowAsync<OperationCanceledException>();
@@ -646,7 +649,7 @@ public sealed class TransactionTests
         await RunAsync(held, "INSERT INTO p VALUES (7)");
         Done(await held.CommitAsync(_limit, default));
         using var off = cluster[0]
-            .OpenTransaction(
+            .Transactions.Open(
                 new()
                 {
                     Mode = TransactionMode.Immediate,
@@ -703,7 +706,7 @@ public sealed class TransactionTests
         TimeSpan? duration = null
     )
     {
-        var transaction = node.OpenTransaction(
+        var transaction = node.Transactions.Open(
             new()
             {
                 Mode = mode,

@@ -126,7 +126,7 @@ public sealed class VerificationTests
         await cluster.ElectAsync(0, 1);
         await InsertAsync(cluster, 1, "later", 1);
         (await cluster.TokensAsync(0, isStrong: true)).Should().HaveCount(4);
-        await cluster.UntilAsync(() => cluster[0].IsReady && cluster[1].IsReady, "both are ready");
+        await cluster.UntilAsync(() => cluster[0].Readiness.IsReady && cluster[1].Readiness.IsReady, "both are ready");
 
         held.Release();
         await cluster.StartAsync(2);
@@ -173,7 +173,7 @@ public sealed class VerificationTests
         {
             await cluster.StartAsync(2);
             await cluster.UntilAsync(
-                () => cluster[2].Repair?.Step.StartsWith("Requesting", StringComparison.Ordinal) == true,
+                () => cluster[2].Monitor.View.Repair?.Step.StartsWith("Requesting", StringComparison.Ordinal) == true,
                 "it asks for a copy"
             );
             foreach (var database in (string[])["tenant0", "tenant1", "tenant2", "tenant1"])
@@ -214,7 +214,7 @@ public sealed class VerificationTests
         await Task.WhenAll(Enumerable.Range(0, 3).Select(node => cluster.StartAsync(node)));
         await cluster.ElectAsync(0);
 
-        await cluster.UntilAsync(() => cluster[1].IsReady && cluster[2].IsReady, "both are repaired");
+        await cluster.UntilAsync(() => cluster[1].Readiness.IsReady && cluster[2].Readiness.IsReady, "both are repaired");
         await Wait.UntilAsync("all are equal", async () => (await VerifyAsync(cluster, 0)).Outcome == VerificationOutcome.Equal);
     }
 
@@ -232,19 +232,22 @@ public sealed class VerificationTests
         cluster.Tamper(2, "REINDEX i", "tenant0");
         cluster.Tamper(2, $"{Redefine}(a)' WHERE name = 'i'", "tenant0");
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].Verification?.Outcome == VerificationOutcome.Equal, "the quick check finds nothing");
+        await cluster.UntilAsync(
+            () => cluster[2].Monitor.View.Verification?.Outcome == VerificationOutcome.Equal,
+            "the quick check finds nothing"
+        );
         var found = await VerifyAsync(cluster, 0);
         found.HealthOf(new(2)).Should().Be(ComparisonVerdict.Damaged);
-        await cluster.UntilAsync(() => !cluster[2].IsReady, "node 2 has the result");
+        await cluster.UntilAsync(() => !cluster[2].Readiness.IsReady, "node 2 has the result");
 
         await cluster.CrashAsync(1);
         await cluster.StartAsync(1);
         await cluster.UntilAsync(
-            () => cluster[2].Verification is { ChecksIndexes: false } v && v.FirstIndex > found.Index,
+            () => cluster[2].Monitor.View.Verification is { ChecksIndexes: false } v && v.FirstIndex > found.Index,
             "a quick check"
         );
 
-        cluster[2].IsReady.Should().BeFalse();
+        cluster[2].Readiness.IsReady.Should().BeFalse();
         await VerifyAsync(cluster, 0, repairs: true);
         await WaitUntilHealedAsync(cluster, 2);
     }
@@ -258,10 +261,10 @@ public sealed class VerificationTests
         using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
         {
             await cluster.StartAsync(2);
-            await cluster.UntilAsync(() => cluster[2].Repair?.QuarantineFolder is not null, "the repair begins");
+            await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair?.QuarantineFolder is not null, "the repair begins");
             await DoAsync(cluster, "tenant1", "INSERT INTO t VALUES (2)");
             await ChangeAsync(cluster, new DropDatabaseOperation("tenant1", IfExists: false));
-            await cluster.UntilAsync(() => cluster[2] is { Repair: null, IsReady: true }, "the repair is over");
+            await cluster.UntilAsync(() => cluster[2] is { Monitor.View.Repair: null, Readiness.IsReady: true }, "the repair is over");
         }
 
         (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
@@ -287,8 +290,8 @@ public sealed class VerificationTests
             .Differences.Select(d => (d.Database, d.Table))
             .Should()
             .BeEquivalentTo([("tenant39", "sqlite_schema"), ("tenant39", "t"), ("tenant7", "t")]);
-        await cluster.UntilAsync(() => !cluster[1].IsReady, "the node that differs is not ready");
-        cluster[1].ProblemWith(ReadinessAspect.Content).Should().Contain("differs from the majority");
+        await cluster.UntilAsync(() => !cluster[1].Readiness.IsReady, "the node that differs is not ready");
+        cluster[1].Readiness.ProblemWith(ReadinessAspect.Content).Should().Contain("differs from the majority");
 
         await VerifyAsync(cluster, 0, repairs: true);
         await Wait.UntilAsync("both are repaired", async () => (await VerifyAsync(cluster, 0)).Outcome == VerificationOutcome.Equal);
@@ -307,7 +310,7 @@ public sealed class VerificationTests
         var verification = VerifyAsync(cluster, 0);
         await cluster.UntilAsync(() => ended.Count > 4, "the coordinator has given up on node 2");
         await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => cluster[2].IsReady, "node 2 is back");
+        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady, "node 2 is back");
 
         ended.Release();
 
@@ -323,7 +326,7 @@ public sealed class VerificationTests
         };
         await using var cluster = await StartWithTenantsAsync(often, count: 5);
         await WaitForEmptyVerificationAsync();
-        var before = cluster[0].AcknowledgedIndex;
+        var before = cluster[0].Position.Acknowledged;
 
         await DoAsync(cluster, "tenant3", "INSERT INTO t VALUES (2)");
         await WaitForEmptyVerificationAsync();
@@ -342,9 +345,11 @@ public sealed class VerificationTests
 
         Task WaitForEmptyVerificationAsync()
         {
-            var after = cluster[0].AcknowledgedIndex;
+            var after = cluster[0].Position.Acknowledged;
             return cluster.UntilAsync(
-                () => cluster[0].Verification is { Scope: VerificationScope.Changed, DatabaseCount: 0 } last && last.FirstIndex > after + 1,
+                () =>
+                    cluster[0].Monitor.View.Verification is { Scope: VerificationScope.Changed, DatabaseCount: 0 } last
+                    && last.FirstIndex > after + 1,
                 "nothing is left to compare"
             );
         }
@@ -363,7 +368,7 @@ public sealed class VerificationTests
 
         result.Outcome.Should().Be(VerificationOutcome.Incomplete);
         result.Nodes[2].Problem.Should().Contain("could not read \"tenant0\"");
-        cluster[2].Repair.Should().BeNull();
+        cluster[2].Monitor.View.Repair.Should().BeNull();
     }
 
     [Scenario]
@@ -388,7 +393,7 @@ public sealed class VerificationTests
         for (var node = 0; node < 3; node++)
         {
             cluster.QuarantineFiles(node).Should().BeEmpty();
-            await cluster.UntilAsync(() => cluster[node].IsReady, $"node {node} serves");
+            await cluster.UntilAsync(() => cluster[node].Readiness.IsReady, $"node {node} serves");
         }
     }
 
@@ -406,8 +411,8 @@ public sealed class VerificationTests
         found.Outcome.Should().Be(VerificationOutcome.Differs);
         found.Nodes.Single(n => n.Health == ComparisonVerdict.Differs).Node.Should().Be(new NodeId(1));
         found.Differences.Single().Keys.Should().Equal("rowid = 2", "rowid = 4");
-        await cluster.UntilAsync(() => cluster[1].Verification is not null, "node 1 has the result");
-        cluster[1].Verification!.Differences.Should().BeEquivalentTo(found.Differences, "every node knows the result");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.Verification is not null, "node 1 has the result");
+        cluster[1].Monitor.View.Verification!.Differences.Should().BeEquivalentTo(found.Differences, "every node knows the result");
         cluster.QuarantineFiles(1).Should().BeEmpty();
         await VerifyAsync(cluster, 2, repairs: true);
         await WaitUntilHealedAsync(cluster, 1);
@@ -428,7 +433,7 @@ public sealed class VerificationTests
         using (cluster.Network.Drop(letter => letter.Message is SnapshotOffer))
         {
             await VerifyAsync(cluster, 1, repairs: true);
-            await cluster.UntilAsync(() => cluster[0].Role == Role.Follower, "another node leads");
+            await cluster.UntilAsync(() => cluster[0].Monitor.View.Role == Role.Follower, "another node leads");
             await InsertAsync(cluster, 1, "meanwhile", 3);
         }
 
@@ -468,8 +473,8 @@ public sealed class VerificationTests
         using (var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer))
         {
             await VerifyAsync(cluster, 0, repairs: true);
-            await cluster.UntilAsync(() => cluster[2].Repair?.QuarantineFolder is not null, "the node is without a database");
-            cluster[2].IsReady.Should().BeFalse();
+            await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair?.QuarantineFolder is not null, "the node is without a database");
+            cluster[2].Readiness.IsReady.Should().BeFalse();
             Refused(await cluster[2].QueryAsync("main", ScenarioCluster.Sql("SELECT 1"), false, default, default));
             (await cluster[2].WriteAsync("main", [ScenarioCluster.Sql("DELETE FROM w")], false, null, default))
                 .Should()
@@ -478,7 +483,7 @@ public sealed class VerificationTests
                 .Be(FailureCode.Repairing);
             await cluster.CrashAsync(2);
             await cluster.StartAsync(2);
-            cluster[2].Repair!.Reason.Should().Contain("missing");
+            cluster[2].Monitor.View.Repair!.Reason.Should().Contain("missing");
             Refused(await cluster[2].QueryAsync("main", ScenarioCluster.Sql("SELECT 1"), true, default, default));
             await InsertAsync(cluster, 1, "meanwhile", 3);
         }
@@ -502,7 +507,7 @@ public sealed class VerificationTests
         cluster.SaveDatabase(2);
         await InsertAsync(cluster, 0, "x", 100);
         await cluster.UntilAsync(
-            () => cluster[1].FirstLogIndex > new LogIndex(20) && cluster[2].FirstLogIndex > new LogIndex(20),
+            () => cluster[1].Monitor.View.FirstLogIndex > new LogIndex(20) && cluster[2].Monitor.View.FirstLogIndex > new LogIndex(20),
             "the logs are cut"
         );
         await cluster.CrashAsync(1);
@@ -529,7 +534,7 @@ public sealed class VerificationTests
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
         await InsertAsync(cluster, 0, "x", 100);
-        await cluster.UntilAsync(() => cluster[2].FirstLogIndex > new LogIndex(20), "the log is cut");
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.FirstLogIndex > new LogIndex(20), "the log is cut");
         await cluster.CrashAsync(2);
         cluster.Truncate(2, bytes);
         await cluster.StartAsync(2);
@@ -671,7 +676,7 @@ public sealed class VerificationTests
             await InsertAsync(cluster, node, $"after {node} ", 1);
         }
 
-        nodes.Should().OnlyContain(node => cluster[node].Repair == null);
+        nodes.Should().OnlyContain(node => cluster[node].Monitor.View.Repair == null);
         (await VerifyAsync(cluster, 0)).Outcome.Should().Be(VerificationOutcome.Equal);
         (await WriteAsync(0, "REINDEX")).Should().BeOfType<WriteResult.Done>();
         (await WriteAsync(0, "DELETE FROM w WHERE length(token) > 0")).Should().BeOfType<WriteResult.Done>();
@@ -721,12 +726,15 @@ public sealed class VerificationTests
             await cluster.StartAsync(node);
         }
 
-        await cluster.UntilAsync(() => cluster[3].IsReady && cluster[4].IsReady && cluster[0].VerificationProgress is null, "both are up");
-        var before = cluster[0].LastLogIndex;
+        await cluster.UntilAsync(
+            () => cluster[3].Readiness.IsReady && cluster[4].Readiness.IsReady && cluster[0].Monitor.View.VerificationProgress is null,
+            "both are up"
+        );
+        var before = cluster[0].Monitor.View.LastLogIndex;
         held.Release();
 
         await cluster.UntilAsync(
-            () => cluster[3].Verification?.Index > before && cluster[4].Verification?.Index > before,
+            () => cluster[3].Monitor.View.Verification?.Index > before && cluster[4].Monitor.View.Verification?.Index > before,
             "both are compared"
         );
         await cluster.SettleAsync();
@@ -741,12 +749,12 @@ public sealed class VerificationTests
     public async Task A_leader_does_not_wait_for_a_comparison_with_a_node_that_has_lost_its_files()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
-        await cluster.UntilAsync(() => cluster[0].Membership.Members.All(m => m.LogId != 0), "all logs are recorded");
+        await cluster.UntilAsync(() => cluster[0].Topology.Membership.Members.All(m => m.LogId != 0), "all logs are recorded");
         await cluster.SettleAsync();
-        var behind = cluster[1].LastLogIndex;
+        var behind = cluster[1].Monitor.View.LastLogIndex;
         await cluster.CrashAsync(1);
         await InsertAsync(cluster, 0, "x", 100);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > behind + 20, "node 1 will need a snapshot");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > behind + 20, "node 1 will need a snapshot");
         await cluster.CrashAsync(2);
         await cluster.CrashAsync(0);
         cluster.Wipe(2);
@@ -754,7 +762,10 @@ public sealed class VerificationTests
         await Task.WhenAll(Enumerable.Range(0, 3).Select(node => cluster.StartAsync(node)));
         await cluster.ElectAsync(0);
 
-        await cluster.UntilAsync(() => Enumerable.Range(0, 3).All(node => cluster[node].IsReady), "all nodes have the data again");
+        await cluster.UntilAsync(
+            () => Enumerable.Range(0, 3).All(node => cluster[node].Readiness.IsReady),
+            "all nodes have the data again"
+        );
         await cluster.CheckAsync();
     }
 
@@ -764,17 +775,17 @@ public sealed class VerificationTests
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
         await cluster.SettleAsync();
-        var behind = cluster[1].LastLogIndex;
+        var behind = cluster[1].Monitor.View.LastLogIndex;
         await cluster.CrashAsync(1);
         await InsertAsync(cluster, 0, "x", 100);
-        await cluster.UntilAsync(() => cluster[0].FirstLogIndex > behind + 20, "node 1 will need a snapshot");
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.FirstLogIndex > behind + 20, "node 1 will need a snapshot");
         await cluster.CrashAsync(0);
 
         using (cluster.Network.Drop(letter => letter.From == 2 || letter.To == 2))
         {
             await Task.WhenAll(cluster.StartAsync(0), cluster.StartAsync(1));
             await cluster.ElectAsync(0);
-            await cluster.UntilAsync(() => cluster[1].LastLogIndex > behind + 20, "node 1 has a snapshot");
+            await cluster.UntilAsync(() => cluster[1].Monitor.View.LastLogIndex > behind + 20, "node 1 has a snapshot");
         }
 
         await cluster.CheckAsync();
@@ -795,7 +806,7 @@ public sealed class VerificationTests
     }
 
     private static async Task ChangeAsync(ScenarioCluster cluster, Operation operation) =>
-        (await cluster[0].Writes.WriteAsync(new WriteCommand { Operation = operation }, cluster[0].RequestTimeout, null, default))
+        (await cluster[0].Writes.WriteAsync(new WriteCommand { Operation = operation }, cluster[0].Timeouts.Default, null, default))
             .Should()
             .BeOfType<WriteResult.Done>();
 
@@ -806,12 +817,12 @@ public sealed class VerificationTests
 
     private static Task WaitUntilAllAreEqualAsync(ScenarioCluster cluster) =>
         cluster.UntilAsync(
-            () => Enumerable.Range(0, cluster.Size).All(n => cluster[n].Verification?.Outcome == VerificationOutcome.Equal),
+            () => Enumerable.Range(0, cluster.Size).All(n => cluster[n].Monitor.View.Verification?.Outcome == VerificationOutcome.Equal),
             "all are compared"
         );
 
     private static async Task<VerificationResult> VerifyAsync(ScenarioCluster cluster, int node, bool repairs = false) =>
-        (await cluster[node].VerifyAsync(repairs, Caller.Node, default).WaitAsync(TimeSpan.FromSeconds(60), cluster.Time))
+        (await cluster[node].Verifications.VerifyAsync(repairs, Caller.Node, default).WaitAsync(TimeSpan.FromSeconds(60), cluster.Time))
             .Should()
             .BeOfType<VerifyAnswer.Done>()
             .Subject.Result;
@@ -820,8 +831,8 @@ public sealed class VerificationTests
         cluster.UntilAsync(
             () =>
                 cluster.QuarantineFiles(node).Length > 0 | cluster.Messages.Any(m => m.Contains("the copy is installed"))
-                && cluster[node].Repair is null
-                && cluster[node].Verification is { } v
+                && cluster[node].Monitor.View.Repair is null
+                && cluster[node].Monitor.View.Verification is { } v
                 && v.Nodes.Single(n => n.Node == new NodeId(node)).Health == ComparisonVerdict.Healthy,
             $"node {node} is healed and verified"
         );

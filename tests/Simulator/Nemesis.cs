@@ -55,7 +55,7 @@ internal sealed class Nemesis
 
     /// <summary>A random member, with a preference for the leader.</summary>
     public SimulatedMachine DrawVictim() =>
-        (Random.Next(3) == 0 ? _cluster.Members.FirstOrDefault(machine => machine.Node?.Role == Role.Leader) : null)
+        (Random.Next(3) == 0 ? _cluster.Members.FirstOrDefault(machine => machine.Node?.Monitor.View.Role == Role.Leader) : null)
         ?? Random.Pick(_cluster.Members);
 
     /// <summary>Causes a random fault, or ends those of a random machine.</summary>

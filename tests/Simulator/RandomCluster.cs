@@ -28,7 +28,7 @@ internal sealed class RandomCluster : SimulatedCluster
 
     public RandomCluster(SimulationSettings settings)
     {
-        (Settings, Network.Checker) = (settings, new(node => Machines[node.Value].Node?.LastLogIndex));
+        (Settings, Network.Checker) = (settings, new(node => Machines[node.Value].Node?.Monitor.View.LastLogIndex));
         while (Machines.Count < settings.VoterCount)
         {
             Add(SettingsFor(settings.VoterCount));
@@ -200,7 +200,7 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>Runs a query, and reads all its rows.</summary>
     public async Task<QueryResult> ReadAsync(ClusterNode node, string database, string sql, ReadConsistency consistency)
     {
-        node.RecordRead(ClientAddress.Application, token: null, database, sql);
+        node.Recorder.Add(ClientAddress.Application, token: null, database, sql);
         var result = await node.Reads.QueryAsync(database, Sql(sql), consistency, new(RequestTimeout) { Caller = Client }, default);
         if (result is not QueryResult.Begun(var index, var first, var rest))
         {

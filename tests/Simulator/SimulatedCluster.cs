@@ -117,14 +117,14 @@ internal class SimulatedCluster : IAsyncDisposable
 
     /// <summary>Whether the running nodes have one leader and the same log, have applied all entries, and have no pending writes.</summary>
     public bool IsSettled() =>
-        Running.Where(node => node.Role == Role.Leader).ToArray() is [var leader]
+        Running.Where(node => node.Monitor.View.Role == Role.Leader).ToArray() is [var leader]
         && Running.All(node =>
-            node.Leader == leader.Id
-            && node.Term == leader.Term
-            && node.LastLogIndex == leader.LastLogIndex
-            && node.AcknowledgedIndex == leader.LastLogIndex
-            && node.ClusterId != Guid.Empty
-            && node.Counters.PendingWrites == 0
+            node.Topology.Leader == leader.Id
+            && node.Monitor.View.Term == leader.Monitor.View.Term
+            && node.Monitor.View.LastLogIndex == leader.Monitor.View.LastLogIndex
+            && node.Position.Acknowledged == leader.Monitor.View.LastLogIndex
+            && node.Topology.ClusterId != Guid.Empty
+            && node.Monitor.View.Counters.PendingWrites == 0
         );
 
     /// <summary>
@@ -165,10 +165,10 @@ internal class SimulatedCluster : IAsyncDisposable
     protected virtual string Describe() =>
         string.Join(
             "\n",
-            Running.Select(node =>
-                $"node {node.Id}: {node.Role} in term {node.Term}, leader {node.Leader}, members {node.Membership}, log "
-                + $"{node.FirstLogIndex} to {node.LastLogIndex}, committed {node.CommitIndex}, applied {node.AcknowledgedIndex}, "
-                + $"{node.Counters.PendingWrites} writes pending, {(node.IsReady ? "ready" : "not ready")}, repair {node.Repair}"
-            )
+            from node in Running
+            let view = node.Monitor.View
+            select $"node {node.Id}: {view.Role} in term {view.Term}, leader {node.Topology.Leader}, members {node.Topology.Membership}, "
+                + $"log {view.FirstLogIndex} to {view.LastLogIndex}, committed {view.CommitIndex}, applied {node.Position.Acknowledged}, "
+                + $"{view.Counters.PendingWrites} writes pending, {(view.IsReady ? "ready" : "not ready")}, repair {view.Repair}"
         );
 }

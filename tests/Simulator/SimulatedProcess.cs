@@ -49,7 +49,7 @@ internal sealed class SimulatedProcess(SimulatedMachine machine, SimulatedRuntim
     {
         var node = Node = new(folder, cluster, options with { Runtime = runtime }, databases, transport, this, this);
         _ = node.StartAsync(CancellationToken.None);
-        _reporter = runtime.Time.CreateTimer(_ => node.Report(default), null, _reportInterval, _reportInterval);
+        _reporter = runtime.Time.CreateTimer(_ => node.Monitor.Report(default), null, _reportInterval, _reportInterval);
         transport.IsListening = true;
     }
 

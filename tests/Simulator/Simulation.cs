@@ -266,8 +266,11 @@ internal sealed class Simulation
         await WithoutPauseAsync(WriteAllAsync(_ => true, except: changed), "the unchanged databases are written");
 
         // A voter that has missed the log may copy a changed file, which leads to a tie. That is known only when all have caught up.
-        var applied = _cluster.Running.Max(node => node.AppliedIndex);
-        await _cluster.UntilAsync(() => _cluster.Voters.All(voter => voter.Node?.LastLogIndex >= applied), "all voters have the log");
+        var applied = _cluster.Running.Max(node => node.Monitor.View.AppliedIndex);
+        await _cluster.UntilAsync(
+            () => _cluster.Voters.All(voter => voter.Node?.Monitor.View.LastLogIndex >= applied),
+            "all voters have the log"
+        );
 
         // Without that and without faults, the good files are a majority of witnesses, and the cluster must heal by itself.
         var hasLagged = _cluster
@@ -319,7 +322,7 @@ internal sealed class Simulation
                 if (Random.Pick(_cluster.Voters) is var machine && _damage.IsSound(machine, database))
                 {
                     _cluster.Timeline.Add("operator", $"keeps {database} of node {machine.Id}");
-                    var answer = await machine.Process!.RequestAsync(node => node.KeepAsync(database, Caller.Node, default));
+                    var answer = await machine.Process!.RequestAsync(node => node.Verifications.KeepAsync(database, Caller.Node, default));
                     if (answer is VerifyAnswer.Done { Result.IsOperatorsChoice: true })
                     {
                         return;
@@ -383,7 +386,11 @@ internal sealed class Simulation
 
         async Task RemoveAsync()
         {
-            while (!_cluster.Running.Any(node => node.Role == Role.Leader && node.Membership.Find(new(machine.Id)) is null))
+            while (
+                !_cluster.Running.Any(node =>
+                    node.Monitor.View.Role == Role.Leader && node.Topology.Membership.Find(new(machine.Id)) is null
+                )
+            )
             {
                 var process = await _cluster.DrawProcessAsync();
                 var result = await process.RequestAsync(async node => Tuple.Create(await RemoveAsync(node)));
@@ -396,9 +403,9 @@ internal sealed class Simulation
             {
                 // The master must hand over its role first.
                 var successor = _cluster.Voters.First(voter => voter != machine).Id;
-                return node.Master.Value == machine.Id
+                return node.Topology.Master.Value == machine.Id
                     ? (await node.Writes.SubmitAsync(new PromoteOperation(successor), Caller.Node, default) as WriteResult.NotDone)?.Failure
-                    : await node.RemoveMemberAsync(new(machine.Id), Caller.Node, default);
+                    : await node.Members.RemoveAsync(new(machine.Id), Caller.Node, default);
             }
         }
     }
@@ -466,7 +473,9 @@ internal sealed class Simulation
                 // Without scheduled comparisons, a changed value is found only if an operator looks for it.
                 if (IsHealthy() && _cluster.Settings.Replication.Maintenance.VerifyInterval == TimeSpan.Zero)
                 {
-                    await (await _cluster.DrawProcessAsync()).RequestAsync(node => node.VerifyAsync(repairs: true, Caller.Node, default));
+                    await (await _cluster.DrawProcessAsync()).RequestAsync(node =>
+                        node.Verifications.VerifyAsync(repairs: true, Caller.Node, default)
+                    );
                 }
             }
         }
@@ -492,10 +501,10 @@ internal sealed class Simulation
 
     private bool IsHealthy() =>
         _cluster.Members.All(machine =>
-            machine.Node is { IsReady: true, Repair: null, HasUnconfirmedCopies: false } node
-            && node.Membership.Members.Count == _cluster.Members.Count
-            && node.Membership.Members.All(member => member.LogId != 0)
-            && node.Membership.Voters.Select(voter => voter.Value).Order().SequenceEqual(_cluster.Voters.Select(voter => voter.Id))
+            machine.Node is { Readiness.IsReady: true, Monitor.View.Repair: null, Monitor.View.HasUnconfirmedCopies: false } node
+            && node.Topology.Membership.Members.Count == _cluster.Members.Count
+            && node.Topology.Membership.Members.All(member => member.LogId != 0)
+            && node.Topology.Membership.Voters.Select(voter => voter.Value).Order().SequenceEqual(_cluster.Voters.Select(voter => voter.Id))
         );
 
     private async Task<bool> HasSoundCanariesAsync()
@@ -517,8 +526,11 @@ internal sealed class Simulation
     private async Task CompareReplicasAsync()
     {
         await _cluster.UntilAsync(() => IsHealthy() && _cluster.IsSettled(), "all nodes agree");
-        var index = _cluster.Running.First().AcknowledgedIndex;
-        await _cluster.UntilAsync(() => _cluster.Running.All(node => node.AppliedIndex >= index), "all nodes have applied the log");
+        var index = _cluster.Running.First().Position.Acknowledged;
+        await _cluster.UntilAsync(
+            () => _cluster.Running.All(node => node.Monitor.View.AppliedIndex >= index),
+            "all nodes have applied the log"
+        );
         foreach (var database in RandomCluster.Databases)
         {
             var copies = _cluster.Running.Select(node => _cluster.CopyDatabase(node, database)).ToList();
@@ -528,7 +540,7 @@ internal sealed class Simulation
             }
         }
 
-        var answer = await _cluster.Running.First().VerifyAsync(repairs: false, Caller.Node, default);
+        var answer = await _cluster.Running.First().Verifications.VerifyAsync(repairs: false, Caller.Node, default);
         if (answer is not VerifyAnswer.Done { Result.Outcome: VerificationOutcome.Equal })
         {
             throw new FindingException($"The last verification has ended with {answer}.");

@@ -37,7 +37,7 @@ internal static class ClusterNodeExtensions
                 IdempotencyKey = idempotencyKey,
                 Client = "127.0.0.1",
             },
-            node.RequestTimeout,
+            node.Timeouts.Default,
             memory: null,
             cancellationToken
         );
@@ -49,5 +49,5 @@ internal static class ClusterNodeExtensions
         bool isStrong,
         LogIndex minIndex,
         CancellationToken cancellationToken
-    ) => node.Reads.QueryAsync(database, statement, new(isStrong, minIndex), new(node.RequestTimeout), cancellationToken);
+    ) => node.Reads.QueryAsync(database, statement, new(isStrong, minIndex), new(node.Timeouts.Default), cancellationToken);
 }

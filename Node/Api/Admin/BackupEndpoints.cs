@@ -10,6 +10,8 @@ using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
+using DistDb.Node.Replication.Transfers;
 using DistDb.Node.Replication.Writes;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Net.Http.Headers;
@@ -21,7 +23,17 @@ namespace DistDb.Node.Api.Admin;
 /// log entry and from any node. <c>POST /restore/{database}</c> replaces a database on all nodes with a file. <c>GET /backups</c> lists
 /// the scheduled backups, and <c>POST /backups/restore</c> creates a database from them. Only the master restores.
 /// </summary>
-internal static class BackupEndpoints
+internal sealed class BackupEndpoints(
+    ClusterTopology topology,
+    LocalDatabases local,
+    Authority authority,
+    TransferFolder transferFolder,
+    DatabaseBackups backupMaker,
+    DatabaseLoader loader,
+    NodeMonitor monitor,
+    SchemaGate schema,
+    Gates gates
+)
 {
     internal const string SqliteType = "application/vnd.sqlite3";
     private const string TarType = "application/x-tar";
@@ -37,76 +49,88 @@ internal static class BackupEndpoints
 
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/backup", GetAllAsync).Needs(TokenRole.Admin, IsLocal).IsAudited();
-        routes.MapGet("/backup/{database}", GetAsync).Needs(TokenRole.Admin, IsLocal).IsAudited();
-        routes.MapPost("/restore/{database}", RestoreAsync).Needs(TokenRole.Admin);
-        routes.MapGet("/backups", ListAsync).Needs(TokenRole.Admin);
-        routes.MapPost("/backups/restore", RestoreStoredAsync).Needs(TokenRole.Admin);
+        routes
+            .MapGet("/backup", (HttpContext context, BackupEndpoints endpoints) => endpoints.GetAllAsync(context))
+            .Needs(TokenRole.Admin, IsLocal)
+            .IsAudited();
+        routes
+            .MapGet("/backup/{database}", (string database, HttpContext context, BackupEndpoints endpoints) =>
+                endpoints.GetAsync(database, context)
+            )
+            .Needs(TokenRole.Admin, IsLocal)
+            .IsAudited();
+        routes
+            .MapPost("/restore/{database}", (string database, HttpContext context, BackupEndpoints endpoints) =>
+                endpoints.RestoreAsync(database, context)
+            )
+            .Needs(TokenRole.Admin);
+        routes
+            .MapGet("/backups", (HttpContext context, StoredBackups stored, BackupEndpoints endpoints) =>
+                endpoints.ListAsync(context, stored)
+            )
+            .Needs(TokenRole.Admin);
+        routes
+            .MapPost("/backups/restore", (HttpContext context, StoredBackups stored, BackupEndpoints endpoints) =>
+                endpoints.RestoreStoredAsync(context, stored)
+            )
+            .Needs(TokenRole.Admin);
     }
 
-    private static Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node, Gates gates) =>
-        TransferAsync(context, node, gates, async folder =>
+    private Task<IResult> GetAsync(string database, HttpContext context) => TransferAsync(context, async folder =>
         {
             var (name, isStrong) = (ReadName(database), IsStrong(context.Request));
-            var (made, failure) = await node
-                .Transfers.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted)
-                .ConfigureAwait(false);
+            var (made, failure) = await backupMaker.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted).ConfigureAwait(false);
             if (failure is not null || made.Count == 0)
             {
                 return Problem.ToResult(failure ?? DatabaseSet.NoSuchDatabase(name.Value));
             }
 
             var path = DatabaseFile.PathIn(folder, name.Value);
-            Describe(context.Response, node, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
+            Describe(context.Response, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
             await SendAsync(context, path).ConfigureAwait(false);
             return Results.Empty;
         });
 
-    private static Task<IResult> GetAllAsync(HttpContext context, ClusterNode node, Gates gates) =>
-        TransferAsync(context, node, gates, async folder =>
+    private Task<IResult> GetAllAsync(HttpContext context) => TransferAsync(context, async folder =>
         {
             var (archive, failure) = await BackupWriter
-                .CollectAsync(node, IsStrong(context.Request), folder, context.RequestAborted)
+                .CollectAsync(backupMaker, IsStrong(context.Request), folder, context.RequestAborted)
                 .ConfigureAwait(false);
             if (archive is null)
             {
                 return Problem.ToResult(failure!);
             }
 
-            Describe(context.Response, node, TarType, BackupName.Of(archive.Databases[0]).ToString(), archive.Index);
+            Describe(context.Response, TarType, BackupName.Of(archive.Databases[0]).ToString(), archive.Index);
             await archive.WriteToAsync(context.Response.Body, context.RequestAborted).ConfigureAwait(false);
             return Results.Empty;
         });
 
-    private static async Task<IResult> ListAsync(HttpContext context, StoredBackups stored, ClusterNode node)
+    private async Task<IResult> ListAsync(HttpContext context, StoredBackups stored)
     {
         var (backups, failure) = await stored.ListAsync(context.RequestAborted).ConfigureAwait(false);
-        var answers = backups.Reverse().Select(b => new BackupAnswer(b.ToString(), b.MadeAt, b.Index, b.IsOfOtherCluster(node.ClusterId)));
+        var answers = backups
+            .Reverse()
+            .Select(b => new BackupAnswer(b.ToString(), b.MadeAt, b.Index, b.IsOfOtherCluster(topology.ClusterId)));
         return failure is null
-            ? Results.Json(new BackupsAnswer(node.Id.Value, [.. answers]), ApiJsonContext.Default.BackupsAnswer)
+            ? Results.Json(new BackupsAnswer(topology.Self.Value, [.. answers]), ApiJsonContext.Default.BackupsAnswer)
             : Problem.ToResult(failure);
     }
 
-    private static Task<IResult> RestoreStoredAsync(
-        HttpContext context,
-        StoredBackups stored,
-        ClusterNode node,
-        SchemaGate schema,
-        Gates gates
-    ) => TransferAsync(context, node, gates, async folder =>
+    private Task<IResult> RestoreStoredAsync(HttpContext context, StoredBackups stored) => TransferAsync(context, async folder =>
         {
             var started = Stopwatch.GetTimestamp();
             var request = await JsonBody
                 .ReadAsync(context, ApiJsonContext.Default.RestoreRequest, """{"database": "earlier", "source": "main", "at": "last"}""")
                 .ConfigureAwait(false);
             var (name, source) = (ReadName(request.Database), ReadName(request.Source ?? request.Database));
-            if (RefusalToRestore(name, node, schema) is { } refusal)
+            if (RefusalToRestore(name) is { } refusal)
             {
                 return refusal;
             }
 
             // The leader checks this again, but only after the download.
-            if (node.Databases.Contains(name.Value))
+            if (local.Names.Contains(name.Value))
             {
                 return Problem.ToResult(
                     new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was restored; choose another name.")
@@ -118,37 +142,34 @@ internal static class BackupEndpoints
                 .ExtractAsync(request.Backup, request.At, source.Value, folder, warnings, context.RequestAborted)
                 .ConfigureAwait(false);
             var file = new RestoredFile(DatabaseFile.PathIn(folder, source.Value), name, Replaces: false, ForeignKeys: null, warnings);
-            return failure is null
-                ? await LoadAsync(file, started, context, node, schema).ConfigureAwait(false)
-                : Problem.ToResult(failure);
+            return failure is null ? await LoadAsync(file, started, context).ConfigureAwait(false) : Problem.ToResult(failure);
         });
 
-    private static Task<IResult> RestoreAsync(string database, HttpContext context, ClusterNode node, SchemaGate schema, Gates gates) =>
-        TransferAsync(context, node, gates, async folder =>
+    private Task<IResult> RestoreAsync(string database, HttpContext context) => TransferAsync(context, async folder =>
         {
             var started = Stopwatch.GetTimestamp();
             var name = ReadName(database);
             var (replaces, wanted) = (QueryFlag.Read(context.Request, "replace") ?? false, QueryFlag.Read(context.Request, "foreign_keys"));
             var source = context.Request.Query.TryGetValue("source", out var text) ? ReadName(text.ToString()).Value : null;
-            if (RefusalToRestore(name, node, schema) is { } refusal)
+            if (RefusalToRestore(name) is { } refusal)
             {
                 return refusal;
             }
 
             // During the upload, the name may be given to another tenant, whose data the file must not replace.
-            var asOf = node.Authority.CreationOf(name.Value) ?? node.LastLogIndex.Value;
+            var asOf = authority.CreationOf(name.Value) ?? monitor.View.LastLogIndex.Value;
             var path = Path.Combine(folder, "upload");
             await ReceiveAsync(context, path).ConfigureAwait(false);
             path = source is null ? path : await UnpackAsync(path, source, folder, context.RequestAborted).ConfigureAwait(false);
             var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : []) { AsOf = asOf };
-            return await LoadAsync(file, started, context, node, schema).ConfigureAwait(false);
+            return await LoadAsync(file, started, context).ConfigureAwait(false);
         });
 
     /// <summary>Why this node cannot restore a database now, or null.</summary>
-    internal static IResult? RefusalToRestore(DatabaseName name, ClusterNode node, SchemaGate schema) =>
+    public IResult? RefusalToRestore(DatabaseName name) =>
         name.RefusalToReplace() is { } reserved ? Problem.ToResult(reserved)
         : !schema.IsMaster ? Problem.ToResult(schema.Refusal(), [new("master", schema.MasterAddress)])
-        : node.Transfers.RefusalToRestore() is { } notYet ? Problem.ToResult(notYet)
+        : loader.RefusalToRestore() is { } notYet ? Problem.ToResult(notYet)
         : null;
 
     /// <summary>Replaces a backup of all databases with the file of one, and returns its path.</summary>
@@ -176,12 +197,12 @@ internal static class BackupEndpoints
 
     /// <summary>Checks a file, and loads it on all nodes.</summary>
     /// <param name="started">The timestamp of the request's start.</param>
-    private static async Task<IResult> LoadAsync(RestoredFile file, long started, HttpContext context, ClusterNode node, SchemaGate schema)
+    private async Task<IResult> LoadAsync(RestoredFile file, long started, HttpContext context)
     {
         var (path, name, replaces, wanted, warnings) = file;
         var backup = BackupFile.Describe(path);
         var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
-        var hasForeignKeys = node.Databases.Contains(name.Value) ? node.HasForeignKeys(name.Value) : foreignKeys;
+        var hasForeignKeys = local.Names.Contains(name.Value) ? local.HasForeignKeys(name.Value) : foreignKeys;
         if (backup is not null && hasForeignKeys != foreignKeys)
         {
             warnings.Add(
@@ -192,7 +213,7 @@ internal static class BackupEndpoints
 
         if (
             await Task.Run(
-                    () => ImportedFile.Prepare(path, hasForeignKeys, node.Extensions, warnings, context.RequestAborted),
+                    () => ImportedFile.Prepare(path, hasForeignKeys, local.Extensions, warnings, context.RequestAborted),
                     context.RequestAborted
                 )
                 .ConfigureAwait(false) is
@@ -204,8 +225,8 @@ internal static class BackupEndpoints
 
         var bytes = new FileInfo(path).Length;
         switch (
-            await node
-                .Transfers.LoadAsync(
+            await loader
+                .LoadAsync(
                     path,
                     name.Value,
                     replaces,
@@ -218,13 +239,13 @@ internal static class BackupEndpoints
         )
         {
             case WriteResult.Done { Index: var index }:
-                AnswerHeaders.Set(context.Response, index, node.Id);
+                AnswerHeaders.Set(context.Response, index, topology.Self);
                 return Results.Json(
                     new RestoreAnswer(
                         name.Value,
                         bytes,
                         index.Value,
-                        node.Id.Value,
+                        topology.Self.Value,
                         Stopwatch.GetElapsedTime(started).TotalMilliseconds,
                         warnings
                     ),
@@ -250,15 +271,10 @@ internal static class BackupEndpoints
     }
 
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
-    internal static async Task<IResult> TransferAsync(
-        HttpContext context,
-        ClusterNode node,
-        Gates gates,
-        Func<string, Task<IResult>> handle
-    )
+    public async Task<IResult> TransferAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
         using var slot = gates.Transfers.Enter(context);
-        var folder = Path.Combine(node.Transfers.Folder, Guid.NewGuid().ToString("n"));
+        var folder = Path.Combine(transferFolder.Path, Guid.NewGuid().ToString("n"));
         try
         {
             Directory.CreateDirectory(folder);
@@ -271,7 +287,7 @@ internal static class BackupEndpoints
             )
         {
             // The error concerns the copy, not the database.
-            return Problem.ToResult(node.Transfers.ReportFailure(e));
+            return Problem.ToResult(transferFolder.ReportFailure(e));
         }
         finally
         {
@@ -342,11 +358,11 @@ internal static class BackupEndpoints
             ),
         };
 
-    private static void Describe(HttpResponse response, ClusterNode node, string type, string fileName, long index)
+    private void Describe(HttpResponse response, string type, string fileName, long index)
     {
         response.ContentType = type;
         response.Headers.ContentDisposition = new ContentDispositionHeaderValue("attachment") { FileName = fileName }.ToString();
-        AnswerHeaders.Set(response, new LogIndex(index), node.Id);
+        AnswerHeaders.Set(response, new LogIndex(index), topology.Self);
     }
 
     /// <summary>A SQLite file that becomes a database.</summary>

@@ -26,23 +26,25 @@ internal static class ClusterEndpoints
         cluster.MapDelete("/members/{id:int}", RemoveAsync).Needs(TokenRole.Admin);
         cluster.MapPost("/verify", VerifyAsync).Needs(TokenRole.Admin);
         cluster
-            .MapGet("/settings", (ClusterNode node) => Results.Json(Settings(node.SchemaPolicy), ApiJsonContext.Default.SharedSettings))
+            .MapGet("/settings", (ClusterTopology topology) =>
+                Results.Json(Settings(topology.SchemaPolicy), ApiJsonContext.Default.SharedSettings)
+            )
             .Needs(TokenRole.Read);
         cluster.MapPut("/settings", ChangeSettingsAsync).Needs(TokenRole.Admin);
     }
 
-    private static async Task<IResult> PromoteAsync(HttpContext context, ClusterNode node)
+    private static async Task<IResult> PromoteAsync(HttpContext context, ClusterTopology topology, WriteService writes)
     {
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.PromoteRequest, """{"id": 2}""").ConfigureAwait(false);
         return Answer(
-            await node
-                .Writes.SubmitAsync(new PromoteOperation(request.Id), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
+            await writes
+                .SubmitAsync(new PromoteOperation(request.Id), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
                 .ConfigureAwait(false),
-            index => Results.Json(new PromoteAnswer(request.Id, index.Value, node.Id.Value), ApiJsonContext.Default.PromoteAnswer)
+            index => Results.Json(new PromoteAnswer(request.Id, index.Value, topology.Self.Value), ApiJsonContext.Default.PromoteAnswer)
         );
     }
 
-    private static async Task<IResult> UpdateAsync(HttpContext context, ClusterNode node, StatusBuilder status)
+    private static async Task<IResult> UpdateAsync(HttpContext context, MemberChanges memberChanges, StatusBuilder status)
     {
         var request = await JsonBody
             .ReadAsync(context, ApiJsonContext.Default.MemberRequest, """{"id": 2, "address": "http://127.0.0.1:9001"}""")
@@ -51,7 +53,8 @@ internal static class ClusterEndpoints
             Uri.TryCreate(request.Address, UriKind.Absolute, out var uri)
             && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps)
             ? Answer(
-                await node.MoveMemberAsync(
+                await memberChanges
+                    .MoveAsync(
                         new(request.Id),
                         uri.GetLeftPart(UriPartial.Authority),
                         ClientAccess.Of(context).BeginChange(),
@@ -69,23 +72,31 @@ internal static class ClusterEndpoints
     }
 
     /// <summary>Also succeeds for a former member, because clients repeat a request whose response was lost.</summary>
-    private static async Task<IResult> RemoveAsync(int id, HttpContext context, ClusterNode node, StatusBuilder status) =>
-        node.Membership is var members && members.Find(new(id)) is null && !members.Removed.ContainsKey(new(id))
-            ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), node.Membership))
+    private static async Task<IResult> RemoveAsync(
+        int id,
+        HttpContext context,
+        ClusterTopology topology,
+        MemberChanges memberChanges,
+        StatusBuilder status
+    ) =>
+        topology.Membership is var members && members.Find(new(id)) is null && !members.Removed.ContainsKey(new(id))
+            ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), topology.Membership))
             : Answer(
-                await node.RemoveMemberAsync(new(id), ClientAccess.Of(context).BeginChange(), context.RequestAborted).ConfigureAwait(false),
+                await memberChanges
+                    .RemoveAsync(new(id), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
+                    .ConfigureAwait(false),
                 status
             );
 
-    private static async Task<IResult> VerifyAsync(HttpContext context, ClusterNode node)
+    private static async Task<IResult> VerifyAsync(HttpContext context, OperatorVerifications verifications)
     {
         var request = await JsonBody
             .ReadAsync(context, ApiJsonContext.Default.VerifyRequest, """{"repair": true}""", ifEmpty: new())
             .ConfigureAwait(false);
         var (caller, aborted) = (ClientAccess.Of(context).Caller, context.RequestAborted);
         var running =
-            request.Keep is null ? node.VerifyAsync(request.Repair, caller, aborted)
-            : DatabaseName.TryParse(request.Keep, out var name) ? node.KeepAsync(name.Value, caller, aborted)
+            request.Keep is null ? verifications.VerifyAsync(request.Repair, caller, aborted)
+            : DatabaseName.TryParse(request.Keep, out var name) ? verifications.KeepAsync(name.Value, caller, aborted)
             : throw new RequestRejectedException(FailureCode.BadRequest, "\"keep\" must be the name of a database. Nothing was done.");
         return await running.ConfigureAwait(false) switch
         {
@@ -98,7 +109,7 @@ internal static class ClusterEndpoints
         };
     }
 
-    private static async Task<IResult> ChangeSettingsAsync(HttpContext context, ClusterNode node)
+    private static async Task<IResult> ChangeSettingsAsync(HttpContext context, WriteService writes)
     {
         var request = await JsonBody
             .ReadAsync(context, ApiJsonContext.Default.SharedSettings, """{"schema_changes": "forward"}""")
@@ -113,8 +124,8 @@ internal static class ClusterEndpoints
             ),
         };
         return Answer(
-            await node
-                .Writes.SubmitAsync(new SetSchemaPolicyOperation(policy), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
+            await writes
+                .SubmitAsync(new SetSchemaPolicyOperation(policy), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
                 .ConfigureAwait(false),
             _ => Results.Json(Settings(policy), ApiJsonContext.Default.SharedSettings)
         );

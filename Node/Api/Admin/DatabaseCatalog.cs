@@ -13,7 +13,13 @@ namespace DistDb.Node.Api.Admin;
 /// Lists databases, tables and columns. Rows are not counted, because SQLite would read the whole table for that. Databases are read one
 /// after the other, so that few files are open at the same time. Concurrent changes may or may not be included.
 /// </summary>
-internal sealed class DatabaseCatalog(ClusterNode node)
+internal sealed class DatabaseCatalog(
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
+    LocalDatabases local,
+    ReplicaPosition position,
+    ReadService reads
+)
 {
     private const string TablesSql = $"""
         SELECT name, type FROM pragma_table_list
@@ -41,10 +47,10 @@ internal sealed class DatabaseCatalog(ClusterNode node)
         CancellationToken cancellationToken
     )
     {
-        var deadline = node.Time.DeadlineAfter(node.RequestTimeout);
-        var index = node.AcknowledgedIndex;
+        var deadline = timeouts.NewDeadline();
+        var index = position.Acknowledged;
         List<DatabaseAnswer> databases = [];
-        var matching = node.Databases.Where(name => access.MayUse(name) && selection.Matches(name)).Order(StringComparer.Ordinal).ToList();
+        var matching = local.Names.Where(name => access.MayUse(name) && selection.Matches(name)).Order(StringComparer.Ordinal).ToList();
         var names = matching.SkipWhile(name => string.CompareOrdinal(name, selection.After) <= 0).Take(selection.Limit).ToList();
         var next = names is [.., var last] && last != matching[^1] ? last : null;
         var share = deadline;
@@ -52,29 +58,29 @@ internal sealed class DatabaseCatalog(ClusterNode node)
         {
             if (!selection.HasDetails)
             {
-                databases.Add(new(name, node.BytesOf(name), node.HasForeignKeys(name), node.FaultOf(name), []));
+                databases.Add(new(name, local.BytesOf(name), local.HasForeignKeys(name), local.FaultOf(name), []));
                 continue;
             }
 
             // The schema of one database must not use up the time of the others, or hide them.
-            share = name == names[^1] ? deadline : node.Time.DeadlineAfter(deadline.Remaining / 2);
+            share = name == names[^1] ? deadline : timeouts.Time.DeadlineAfter(deadline.Remaining / 2);
             long? bytes = null;
             try
             {
                 bytes = await ReadBytesAsync(name).ConfigureAwait(false);
                 if (bytes is not null && await ReadTablesAsync(name).ConfigureAwait(false) is { } tables)
                 {
-                    databases.Add(new(name, bytes.Value, node.HasForeignKeys(name), node.FaultOf(name), tables));
+                    databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), local.FaultOf(name), tables));
                 }
             }
             catch (RequestRejectedException e)
                 when (bytes is not null && e.Failure.Code is FailureCode.Timeout or FailureCode.TooLarge or FailureCode.SqlError)
             {
-                databases.Add(new(name, bytes.Value, node.HasForeignKeys(name), $"Its tables cannot be listed: {e.Failure.Detail}", []));
+                databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), $"Its tables cannot be listed: {e.Failure.Detail}", []));
             }
         }
 
-        return new(databases, matching.Count, next, index.Value, node.Id.Value);
+        return new(databases, matching.Count, next, index.Value, topology.Self.Value);
 
         // Returns null if the database was dropped in the meantime.
         async Task<List<TableAnswer>?> ReadTablesAsync(string database)
@@ -138,7 +144,7 @@ internal sealed class DatabaseCatalog(ClusterNode node)
 
             // With a row limit, all rows are buffered.
             var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            return await node.Reads.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
+            return await reads.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
             {
                 _ when !access.MayUse(database) => ([], DatabaseSet.NoSuchDatabase(database)),
                 QueryResult.Done { Rows: var all } => (all.Rows, null),

@@ -13,11 +13,11 @@ internal static partial class LogLevelEndpoint
 {
     public static void Map(IEndpointRouteBuilder routes)
     {
-        routes.MapGet("/log-level", (LogLevels levels, ClusterNode node) => Answer(levels, node)).Needs(TokenRole.Read);
+        routes.MapGet("/log-level", (LogLevels levels, ClusterTopology topology) => Answer(levels, topology)).Needs(TokenRole.Read);
         routes.MapPut("/log-level", ChangeAsync).Needs(TokenRole.Admin);
     }
 
-    private static async Task<IResult> ChangeAsync(HttpContext context, LogLevels levels, ClusterNode node, ILoggerFactory loggers)
+    private static async Task<IResult> ChangeAsync(HttpContext context, LogLevels levels, ClusterTopology topology, ILoggerFactory loggers)
     {
         var request = await JsonBody
             .ReadAsync(context, ApiJsonContext.Default.LogLevelRequest, """{"level": "debug"}""")
@@ -38,11 +38,11 @@ internal static partial class LogLevelEndpoint
         levels.Minimum = level < before ? level : before;
         LogChanged(logger, from, to, client);
         levels.Minimum = level;
-        return Answer(levels, node);
+        return Answer(levels, topology);
     }
 
-    private static IResult Answer(LogLevels levels, ClusterNode node) =>
-        Results.Json(new LogLevelAnswer(LogLevels.NameOf(levels.Minimum), node.Id.Value), ApiJsonContext.Default.LogLevelAnswer);
+    private static IResult Answer(LogLevels levels, ClusterTopology topology) =>
+        Results.Json(new LogLevelAnswer(LogLevels.NameOf(levels.Minimum), topology.Self.Value), ApiJsonContext.Default.LogLevelAnswer);
 
     [LoggerMessage(
         EventId = 603,

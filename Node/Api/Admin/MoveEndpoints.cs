@@ -1,8 +1,8 @@
 using System.Text.Json.Serialization;
-using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transfers;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Admin;
@@ -24,10 +24,10 @@ internal static class MoveEndpoints
         routes.MapPut("/moves/{database}/copy", ImportAsync).Needs(TokenRole.Admin);
     }
 
-    private static async Task<IResult> GetAsync(string database, HttpContext context, ClusterNode node)
+    private static async Task<IResult> GetAsync(string database, HttpContext context, ClusterTopology topology, DatabaseMoves moves)
     {
         var name = ReadName(database);
-        var (move, exists, failure) = await node.Moves.ReadAsync(name, context.RequestAborted).ConfigureAwait(false);
+        var (move, exists, failure) = await moves.ReadAsync(name, context.RequestAborted).ConfigureAwait(false);
         var state = move?.State switch
         {
             MoveState.Leaving => MoveAnswer.Leaving,
@@ -37,13 +37,19 @@ internal static class MoveEndpoints
         };
         return failure is null
             ? Results.Json(
-                new MoveAnswer(name, node.ClusterId, exists, state, move?.Id, move?.OtherCluster, move?.Address),
+                new MoveAnswer(name, topology.ClusterId, exists, state, move?.Id, move?.OtherCluster, move?.Address),
                 ApiJsonContext.Default.MoveAnswer
             )
             : Problem.ToResult(failure);
     }
 
-    private static async Task<IResult> StepAsync(string database, HttpContext context, ClusterNode node)
+    private static async Task<IResult> StepAsync(
+        string database,
+        HttpContext context,
+        ClusterTopology topology,
+        WriteService writes,
+        DatabaseMoves moves
+    )
     {
         const string Example = """{"step": "cancel", "id": "0198c0de-0000-7000-8000-000000000000"}""";
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.MoveRequest, Example).ConfigureAwait(false);
@@ -54,8 +60,8 @@ internal static class MoveEndpoints
             : Problem.ToResult(((WriteResult.NotDone)result).Failure);
 
         Task<(Guid, WriteResult)> FenceAsync() =>
-            request.OtherCluster is { } target && target != node.ClusterId
-                ? node.Moves.FenceAsync(
+            request.OtherCluster is { } target && target != topology.ClusterId
+                ? moves.FenceAsync(
                     name,
                     target,
                     ReadAddress(request.Address),
@@ -80,16 +86,16 @@ internal static class MoveEndpoints
                 _ => throw Bad("\"step\" must be fence, cancel, commit, activate, delete or forget"),
             };
             var caller = ClientAccess.Of(context).BeginChange();
-            return (move, await node.Writes.SubmitAsync(operation, caller, context.RequestAborted).ConfigureAwait(false));
+            return (move, await writes.SubmitAsync(operation, caller, context.RequestAborted).ConfigureAwait(false));
         }
     }
 
-    private static Task<IResult> ExportAsync(string database, HttpContext context, ClusterNode node, Gates gates) =>
-        BackupEndpoints.TransferAsync(context, node, gates, async folder =>
+    private static Task<IResult> ExportAsync(string database, HttpContext context, DatabaseMoves moves, BackupEndpoints files) =>
+        files.TransferAsync(context, async folder =>
         {
             var (name, path) = (ReadName(database), Path.Combine(folder, "move"));
             var id = Guid.TryParse(context.Request.Query["id"], out var parsed) ? parsed : throw Bad("\"id\" must be the id of the move");
-            if (await node.Moves.ExportAsync(name, id, path, context.RequestAborted).ConfigureAwait(false) is { } failure)
+            if (await moves.ExportAsync(name, id, path, context.RequestAborted).ConfigureAwait(false) is { } failure)
             {
                 return Problem.ToResult(failure);
             }
@@ -99,19 +105,19 @@ internal static class MoveEndpoints
             return Results.Empty;
         });
 
-    private static Task<IResult> ImportAsync(string database, HttpContext context, ClusterNode node, SchemaGate schema, Gates gates) =>
-        BackupEndpoints.TransferAsync(context, node, gates, async folder =>
+    private static Task<IResult> ImportAsync(string database, HttpContext context, DatabaseMoves moves, BackupEndpoints files) =>
+        files.TransferAsync(context, async folder =>
         {
             var (name, path) = (ReadName(database), Path.Combine(folder, "upload"));
-            if (BackupEndpoints.RefusalToRestore(BackupEndpoints.ReadName(name), node, schema) is { } refusal)
+            if (files.RefusalToRestore(BackupEndpoints.ReadName(name)) is { } refusal)
             {
                 return refusal;
             }
 
             await BackupEndpoints.ReceiveAsync(context, path).ConfigureAwait(false);
             List<string> warnings = [];
-            var (tokens, failure) = await node
-                .Moves.ImportAsync(name, path, ClientAccess.Of(context).BeginChange(), warnings, context.RequestAborted)
+            var (tokens, failure) = await moves
+                .ImportAsync(name, path, ClientAccess.Of(context).BeginChange(), warnings, context.RequestAborted)
                 .ConfigureAwait(false);
             return failure is null
                 ? Results.Json(new ArrivalAnswer(tokens, warnings), ApiJsonContext.Default.ArrivalAnswer)

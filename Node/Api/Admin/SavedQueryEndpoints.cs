@@ -2,6 +2,7 @@ using System.Text.Json.Serialization;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Admin;
 
@@ -23,14 +24,14 @@ internal static class SavedQueryEndpoints
         routes.MapDelete("/saved-queries", DeleteAsync).Needs(TokenRole.Write);
     }
 
-    private static IResult List(HttpContext context, ClusterNode node)
+    private static IResult List(HttpContext context, LocalDatabases local)
     {
         var access = ClientAccess.Of(context);
-        var queries = node.SavedQueries.Where(q => access.MayUse(q.Database)).Select(q => new SavedQueryFields(q.Name, q.Sql, q.Database));
+        var queries = local.SavedQueries.Where(q => access.MayUse(q.Database)).Select(q => new SavedQueryFields(q.Name, q.Sql, q.Database));
         return Results.Json(new SavedQueriesAnswer([.. queries]), ApiJsonContext.Default.SavedQueriesAnswer);
     }
 
-    private static async Task<IResult> SaveAsync(HttpContext context, ClusterNode node)
+    private static async Task<IResult> SaveAsync(HttpContext context, ClusterTopology topology, WriteService writes)
     {
         var request = await JsonBody
             .ReadAsync(
@@ -57,10 +58,10 @@ internal static class SavedQueryEndpoints
         }
 
         var query = new SavedQuery(DatabaseOf(context, request.Database), name, request.Query);
-        return await ChangeAsync(context, node, new SaveQueryOperation(query), query.Database, name).ConfigureAwait(false);
+        return await ChangeAsync(context, topology, writes, new SaveQueryOperation(query), query.Database, name).ConfigureAwait(false);
     }
 
-    private static async Task<IResult> DeleteAsync(HttpContext context, ClusterNode node)
+    private static async Task<IResult> DeleteAsync(HttpContext context, ClusterTopology topology, WriteService writes)
     {
         var parameters = context.Request.Query;
         if (
@@ -73,21 +74,22 @@ internal static class SavedQueryEndpoints
         }
 
         var database = DatabaseOf(context, parameters["database"] is [{ } given] ? given : DatabaseName.Main.Value);
-        return await ChangeAsync(context, node, new DeleteQueryOperation(database, name), database, name).ConfigureAwait(false);
+        return await ChangeAsync(context, topology, writes, new DeleteQueryOperation(database, name), database, name).ConfigureAwait(false);
     }
 
     private static async Task<IResult> ChangeAsync(
         HttpContext context,
-        ClusterNode node,
+        ClusterTopology topology,
+        WriteService writes,
         Operation operation,
         string database,
         string name
     ) =>
         ClusterEndpoints.Answer(
-            await node.Writes.SubmitAsync(operation, ClientAccess.Of(context).BeginChange(), context.RequestAborted).ConfigureAwait(false),
+            await writes.SubmitAsync(operation, ClientAccess.Of(context).BeginChange(), context.RequestAborted).ConfigureAwait(false),
             index =>
                 Results.Json(
-                    new SavedQueryChangeAnswer(name, database, index.Value, node.Id.Value),
+                    new SavedQueryChangeAnswer(name, database, index.Value, topology.Self.Value),
                     ApiJsonContext.Default.SavedQueryChangeAnswer
                 )
         );

@@ -31,7 +31,7 @@ internal static partial class TokenEndpoints
         routes.MapPost("/tokens/init", InitAsync).IsOpenToAll().IsAudited();
     }
 
-    private static async Task<IResult> ListAsync(HttpContext context, ClusterNode node, TokenUses uses, ClusterPoll poll)
+    private static async Task<IResult> ListAsync(HttpContext context, TokenDirectory directory, TokenUses uses, ClusterPoll poll)
     {
         var (others, missing) = ClusterPoll.IsLocal(context)
             ? ([], [])
@@ -39,9 +39,9 @@ internal static partial class TokenEndpoints
 
         // A node that is behind may list an earlier token with the same name.
         var elsewhere = others.SelectMany(other => other.Answer.Tokens).ToLookup(t => (t.Name, t.Created), t => t.LastUsed);
-        var now = node.Now;
+        var now = directory.Now;
         var tokens =
-            from token in (node.Tokens ?? TokenSet.Empty).All
+            from token in (directory.Current ?? TokenSet.Empty).All
             let created = DateTimeOffset.FromUnixTimeMilliseconds(token.CreatedMs)
             select new TokenAnswer(
                 token.Name,
@@ -56,7 +56,12 @@ internal static partial class TokenEndpoints
         return Results.Json(new TokensAnswer([.. tokens], since, missing), ApiJsonContext.Default.TokensAnswer);
     }
 
-    private static async Task<IResult> CreateAsync(HttpContext context, ClusterNode node, ILogger<AccessControl> logger)
+    private static async Task<IResult> CreateAsync(
+        HttpContext context,
+        TokenDirectory directory,
+        LocalDatabases local,
+        ILogger<AccessControl> logger
+    )
     {
         var request = await JsonBody
             .ReadAsync(
@@ -69,7 +74,8 @@ internal static partial class TokenEndpoints
         // A client without a token can only create the first one.
         return await MakeAsync(
                 context,
-                node,
+                directory,
+                local,
                 logger,
                 Check(request),
                 ClientAccess.Of(context).BeginChange(),
@@ -80,15 +86,17 @@ internal static partial class TokenEndpoints
 
     private static async Task<IResult> InitAsync(
         HttpContext context,
-        ClusterNode node,
+        TokenDirectory directory,
+        LocalDatabases local,
         AccessControl door,
         ILogger<AccessControl> logger
     ) =>
         door.Mode switch
         {
-            var mode when mode == AccessMode.Open || (LacksFirstToken(node) && door.HasSecret(context.Request)) => await MakeAsync(
+            var mode when mode == AccessMode.Open || (LacksFirstToken(directory) && door.HasSecret(context.Request)) => await MakeAsync(
                     context,
-                    node,
+                    directory,
+                    local,
                     logger,
                     new(FirstName, TokenRole.Admin, [], LifetimeMs: null),
                     Caller.Node,
@@ -97,9 +105,10 @@ internal static partial class TokenEndpoints
                 .ConfigureAwait(false),
             AccessMode.ByToken when door.HasSecret(context.Request) => await MakeAsync(
                     context,
-                    node,
+                    directory,
+                    local,
                     logger,
-                    new(RecoveryName(node.Now), TokenRole.Admin, [], LifetimeMs: null),
+                    new(RecoveryName(directory.Now), TokenRole.Admin, [], LifetimeMs: null),
                     Caller.Node,
                     mustBeFirst: false
                 )
@@ -111,7 +120,7 @@ internal static partial class TokenEndpoints
                         + $"a token with an admin token. If all of these are lost, {SecretAdvice}"
                 )
             ),
-            AccessMode.Closed when LacksFirstToken(node) => Problem.ToResult(
+            AccessMode.Closed when LacksFirstToken(directory) => Problem.ToResult(
                 new(
                     FailureCode.Unauthorized,
                     $"Other machines can reach this node, so the first token requires the cluster secret. Nothing was done; {SecretAdvice}"
@@ -126,19 +135,29 @@ internal static partial class TokenEndpoints
         };
 
     /// <summary>Whether the cluster is known to have no tokens, and the node's settings do not add one.</summary>
-    private static bool LacksFirstToken(ClusterNode node) => node.Tokens is { All.Count: 0 } && !node.AwaitsFirstToken;
+    private static bool LacksFirstToken(TokenDirectory directory) => directory.Current is { All.Count: 0 } && !directory.AwaitsFirst;
 
-    private static async Task<IResult> RevokeAsync(string name, HttpContext context, ClusterNode node, ILogger<AccessControl> logger)
+    private static async Task<IResult> RevokeAsync(
+        string name,
+        HttpContext context,
+        ClusterTopology topology,
+        TokenDirectory directory,
+        ILogger<AccessControl> logger
+    )
     {
         switch (
-            await node.ChangeTokensAsync(new RevokeTokenOperation(name), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
+            await directory
+                .ChangeAsync(new RevokeTokenOperation(name), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
                 .ConfigureAwait(false)
         )
         {
             case WriteResult.Done { Index: var index }:
                 var by = ByWhom(context);
                 LogRevoked(logger, name, by);
-                return Results.Json(new RevokedTokenAnswer(name, index.Value, node.Id.Value), ApiJsonContext.Default.RevokedTokenAnswer);
+                return Results.Json(
+                    new RevokedTokenAnswer(name, index.Value, topology.Self.Value),
+                    ApiJsonContext.Default.RevokedTokenAnswer
+                );
             case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:
                 return Problem.ToResult(
                     failure with
@@ -157,7 +176,8 @@ internal static partial class TokenEndpoints
 
     private static async Task<IResult> MakeAsync(
         HttpContext context,
-        ClusterNode node,
+        TokenDirectory directory,
+        LocalDatabases local,
         ILogger logger,
         CheckedToken wanted,
         Caller caller,
@@ -173,7 +193,7 @@ internal static partial class TokenEndpoints
             BearerToken.HashOf(token),
             mustBeFirst
         );
-        switch (await node.ChangeTokensAsync(operation, caller, context.RequestAborted).ConfigureAwait(false))
+        switch (await directory.ChangeAsync(operation, caller, context.RequestAborted).ConfigureAwait(false))
         {
             case WriteResult.Done:
                 var by = ByWhom(context);
@@ -181,7 +201,7 @@ internal static partial class TokenEndpoints
 
                 // Not an error: a token may be created before its database, or be meant for metrics only.
                 var warnings = wanted
-                    .Databases.Where(name => !node.Databases.Contains(name))
+                    .Databases.Where(name => !local.Names.Contains(name))
                     .Select(name =>
                         $"The database \"{name}\" does not exist. The token will be valid for one that is created with this name."
                     );

@@ -2,8 +2,8 @@ using System.Globalization;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Calls;
 
@@ -12,12 +12,13 @@ namespace DistDb.Node.Api.Calls;
 /// so TLS, tokens and the limits of connections apply.
 /// </summary>
 internal sealed class CallEndpoint(
-    ClusterNode node,
+    ClusterTopology topology,
+    LocalDatabases local,
+    Authority authority,
+    TokenDirectory directory,
     CallService calls,
+    CallAdmission admission,
     AccessControl accessControl,
-    Gates gates,
-    MemoryBudget budget,
-    HttpLimits limits,
     ClientConnections connections,
     ILogger<CallEndpoint> logger
 )
@@ -29,8 +30,7 @@ internal sealed class CallEndpoint(
 
     public CallService Calls => calls;
 
-    /// <summary>The time in which a long call must arrive.</summary>
-    public TimeSpan UploadTimeout => node.RequestTimeout;
+    public CallAdmission Admission => admission;
 
     public ILogger Logger => logger;
 
@@ -41,27 +41,6 @@ internal sealed class CallEndpoint(
         // Not now, because it opens the node's files.
         var endpoint = new Lazy<CallEndpoint>(app.Services.GetRequiredService<CallEndpoint>);
         app.MapGet(Frame.Path, context => endpoint.Value.AcceptAsync(context)).Needs(TokenRole.Read);
-    }
-
-    /// <summary>Admits a call within the node's limits of requests and memory.</summary>
-    /// <param name="shownToken">The client's token as sent, or null.</param>
-    /// <param name="bytes">The size of the call.</param>
-    /// <exception cref="RequestRejectedException">It exceeds a limit.</exception>
-    public RunningCall Admit(ClientAccess access, string? shownToken, long bytes)
-    {
-        if (bytes > limits.BodyBytesMax && !access.IsApplication)
-        {
-            throw new RequestRejectedException(Problem.BodyTooLarge(RequestErrors.BodyLimit));
-        }
-
-        var running = new RunningCall(access, shownToken, gates, budget, node.Authority);
-        if (!running.Memory.TryResize(bytes))
-        {
-            running.Dispose();
-            throw new RequestRejectedException(MemoryBudget.Exhausted);
-        }
-
-        return running;
     }
 
     private async Task AcceptAsync(HttpContext context)
@@ -78,8 +57,8 @@ internal sealed class CallEndpoint(
             );
         }
 
-        context.Response.Headers[AnswerHeaders.Node] = node.Id.Value.ToString(CultureInfo.InvariantCulture);
-        context.Response.Headers[Frame.SqliteHeader] = node.SqliteVersion;
+        context.Response.Headers[AnswerHeaders.Node] = topology.Self.Value.ToString(CultureInfo.InvariantCulture);
+        context.Response.Headers[Frame.SqliteHeader] = local.SqliteVersion;
         var options = new WebSocketAcceptContext
         {
             SubProtocol = Frame.Protocol,
@@ -87,7 +66,7 @@ internal sealed class CallEndpoint(
             KeepAliveTimeout = _pongTimeout,
         };
         using var socket = await context.WebSockets.AcceptWebSocketAsync(options).ConfigureAwait(false);
-        var client = new ConnectedClient(node, accessControl, access, BearerToken.Of(context.Request));
+        var client = new ConnectedClient(authority, directory, accessControl, access, BearerToken.Of(context.Request));
         await new CallSocket(socket, this, client).RunAsync(connections.Closing).ConfigureAwait(false);
     }
 }

@@ -19,7 +19,7 @@ namespace DistDb.Node.Api.Calls;
 /// Executes the provider's calls, from a connection or from the application that contains this node (ADR 47). Thread safe.
 /// </summary>
 internal sealed partial class CallService(
-    ClusterNode node,
+    ClusterTopology topology,
     QueryService queries,
     TransactionService transactions,
     StreamOwnerProxy proxy,
@@ -222,7 +222,7 @@ internal sealed partial class CallService(
     private async Task<CallError?> ContinueAsync(Call call, RunningCall running, ICallOutput output)
     {
         var (id, steps) = (transactions.ReadId(call.Transaction ?? ""), CallRequests.ToSteps(call));
-        if (id.Node != node.Id)
+        if (id.Node != topology.Self)
         {
             return await ForwardAsync(call, id, steps, running, output).ConfigureAwait(false);
         }
@@ -259,7 +259,7 @@ internal sealed partial class CallService(
             // The idle limit ends the transaction instead. This error would tell the client that its executed statements were not.
         }
 
-        return await LoseAsync($"The transaction belongs to node {id.Node}, and node {node.Id} has no room to pass its result on.")
+        return await LoseAsync($"The transaction belongs to node {id.Node}, and node {topology.Self} has no room to pass its result on.")
             .ConfigureAwait(false);
 
         Task<CallError?> LoseAsync(string why) => SendAsync(TransactionOutcome.WithoutOwner(steps, why), begun: null, running, output);
@@ -305,7 +305,7 @@ internal sealed partial class CallService(
         return null;
     }
 
-    private Answer WithOrigin(Answer answer) => answer with { Node = node.Id.Value, Leader = node.Leader?.Value };
+    private Answer WithOrigin(Answer answer) => answer with { Node = topology.Self.Value, Leader = topology.Leader?.Value };
 
     private CallError ErrorOf(Failure failure, RunningCall running) =>
         ErrorOf(accessControl.Explain(failure, running.Access, running.ShownToken)) with

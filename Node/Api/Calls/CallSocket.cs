@@ -153,7 +153,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
         {
             if (access is not null)
             {
-                var call = _calls[number] = new(this, number, endpoint.Admit(access, client.ShownToken, bytes));
+                var call = _calls[number] = new(this, number, endpoint.Admission.Admit(access, client.ShownToken, bytes));
                 Interlocked.Increment(ref _callCount);
                 Volatile.Write(ref _hadCalls, true);
                 return call;
@@ -192,7 +192,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
                 Writer.Flush();
             }
 
-            foreach (var (_, call) in _calls.Where(entry => entry.Value.UploadTime > endpoint.UploadTimeout))
+            foreach (var (_, call) in _calls.Where(entry => entry.Value.UploadTime > endpoint.Admission.UploadTimeout))
             {
                 call.Cancel(RequestBody.TimedOut);
             }

@@ -2,6 +2,7 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Calls;
 
@@ -11,7 +12,13 @@ namespace DistDb.Node.Api.Calls;
 /// </summary>
 /// <param name="initial">Its permissions when it has connected.</param>
 /// <param name="shownToken">Its token as sent, or null.</param>
-internal sealed class ConnectedClient(ClusterNode node, AccessControl accessControl, ClientAccess initial, string? shownToken)
+internal sealed class ConnectedClient(
+    Authority authority,
+    TokenDirectory directory,
+    AccessControl accessControl,
+    ClientAccess initial,
+    string? shownToken
+)
 {
     // The token is hashed and looked up again only when the cluster's tokens have changed.
     private volatile Tuple<TokenSet?, ClientAccess>? _accepted;
@@ -30,8 +37,8 @@ internal sealed class ConnectedClient(ClusterNode node, AccessControl accessCont
             return (initial, null);
         }
 
-        var tokens = node.Tokens;
-        if (_accepted is var (known, accepted) && ReferenceEquals(known, tokens) && node.Authority.Check(accepted.Caller) is null)
+        var tokens = directory.Current;
+        if (_accepted is var (known, accepted) && ReferenceEquals(known, tokens) && authority.Check(accepted.Caller) is null)
         {
             accessControl.Uses.Add(accepted.Token);
             return (accepted, null);

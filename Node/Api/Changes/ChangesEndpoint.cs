@@ -9,6 +9,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Changes;
 
@@ -31,7 +32,10 @@ internal static class ChangesEndpoint
 
     private static async Task ServeAsync(
         HttpContext context,
-        ClusterNode node,
+        ClusterTopology topology,
+        Authority authority,
+        ChangeReader changes,
+        OfflineService offline,
         Gates gates,
         MemoryBudget budget,
         IHostApplicationLifetime lifetime
@@ -45,7 +49,7 @@ internal static class ChangesEndpoint
         {
             var request = ChangesRequest.Read(context.Request);
             ClientAccess.Of(context).Require(request.Database);
-            await new Follower(context, node, budget, request, end.Token).RunAsync().ConfigureAwait(false);
+            await new Follower(context, topology, authority, changes, offline, budget, request, end.Token).RunAsync().ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
@@ -53,7 +57,16 @@ internal static class ChangesEndpoint
         }
     }
 
-    private sealed class Follower(HttpContext context, ClusterNode node, MemoryBudget budget, ChangesRequest request, CancellationToken end)
+    private sealed class Follower(
+        HttpContext context,
+        ClusterTopology topology,
+        Authority authority,
+        ChangeReader changes,
+        OfflineService offline,
+        MemoryBudget budget,
+        ChangesRequest request,
+        CancellationToken end
+    )
     {
         private readonly string _database = request.Database.Value;
         private readonly PipeWriter _body = context.Response.BodyWriter;
@@ -85,40 +98,32 @@ internal static class ChangesEndpoint
         private async Task<bool> BeginAsync()
         {
             var isFromNow = request.From is null;
-            if (
-                (
-                    await node
-                        .Barrier.WaitAsync(_database, default, node.Time.DeadlineAfter(node.RequestTimeout), end)
-                        .ConfigureAwait(false)
-                    ?? node.Authority.CheckMove(_database)
-                ) is
-                { } refusal
-            )
+            if ((await changes.AdmitAsync(_database, end).ConfigureAwait(false) ?? authority.CheckMove(_database)) is { } refusal)
             {
                 await Problem.AnswerAsync(context, refusal).ConfigureAwait(false);
                 return false;
             }
 
-            if (node.ClusterId == Guid.Empty)
+            if (topology.ClusterId == Guid.Empty)
             {
                 const string Detail = "This node does not know its cluster yet. Try again in a moment, or use another node.";
                 await Problem.AnswerAsync(context, new Failure(FailureCode.NotReady, Detail)).ConfigureAwait(false);
                 return false;
             }
 
-            _cluster = FeedId.ClusterOf(node.ClusterId);
-            _position = request.From?.Position ?? new(node.AcknowledgedOf(_database).Value);
-            if ((FindOtherCluster() ?? await node.Reads.FindBeyondLogAsync(_position, end).ConfigureAwait(false)) is { } foreign)
+            _cluster = FeedId.ClusterOf(topology.ClusterId);
+            _position = request.From?.Position ?? new(changes.EndOf(_database).Value);
+            if ((FindOtherCluster() ?? await changes.FindBeyondLogAsync(_position, end).ConfigureAwait(false)) is { } foreign)
             {
                 await RefuseAsync(foreign.Failure, foreign.Oldest).ConfigureAwait(false);
                 return false;
             }
 
             // A node that is behind knows neither the newest changes nor which old ones were deleted.
-            var reached = node.WaitForAsync(_database, new(_position.Index), end);
+            var reached = changes.WaitForAsync(_database, new(_position.Index), end);
             if (await IsDoneAsync(reached, _timeout).ConfigureAwait(false))
             {
-                var next = node.NextChanges(_database);
+                var next = changes.NextChanges(_database);
                 switch (await ReadAsync().ConfigureAwait(false))
                 {
                     case ChangesResult.Read { Pieces: var pieces }:
@@ -147,7 +152,7 @@ internal static class ChangesEndpoint
         private ChangesResult.Gone? FindOtherCluster() =>
             request.From is { Cluster: { } other } from && other != _cluster
                 ? new(
-                    node.AcknowledgedOf(_database).Value,
+                    changes.EndOf(_database).Value,
                     new(
                         FailureCode.ChangesGone,
                         $"The id {from} belongs to another cluster, or to this one before it was restored or recovered. Read the tables "
@@ -160,7 +165,7 @@ internal static class ChangesEndpoint
         private async Task<bool> FollowAsync()
         {
             // Before reading the changes, so that none are missed.
-            var next = node.NextChanges(_database);
+            var next = changes.NextChanges(_database);
             switch (await ReadAsync().ConfigureAwait(false))
             {
                 case ChangesResult.Read { Pieces: var pieces }:
@@ -194,9 +199,9 @@ internal static class ChangesEndpoint
         /// </summary>
         private async Task<ChangesResult> ReadAsync()
         {
-            _asOf ??= node.Authority.CreationOf(_database);
-            var result = await node.Reads.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
-            if (node.Authority.Check(ClientAccess.Of(context).Caller, _database, _asOf) is { } refusal)
+            _asOf ??= authority.CreationOf(_database);
+            var result = await changes.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
+            if (authority.Check(ClientAccess.Of(context).Caller, _database, _asOf) is { } refusal)
             {
                 // A drop also ends the tokens for its database, and a slow client may see the next one with its name.
                 return refusal.Code is FailureCode.NoSuchDatabase or FailureCode.Forbidden
@@ -316,10 +321,12 @@ internal static class ChangesEndpoint
         /// <summary>Without these events, a client could not tell a node that is cut off from a database that is not written.</summary>
         private async Task ReportConnectionAsync()
         {
-            if (node.Offline.Writer.IsCutOff != _isDisconnected)
+            if (offline.Writer.IsCutOff != _isDisconnected)
             {
                 _isDisconnected = !_isDisconnected;
-                await SendEventAsync(_isDisconnected ? "disconnected" : "connected", json => json.WriteNumber("node"u8, node.Id.Value))
+                await SendEventAsync(_isDisconnected ? "disconnected" : "connected", json =>
+                        json.WriteNumber("node"u8, topology.Self.Value)
+                    )
                     .ConfigureAwait(false);
             }
         }

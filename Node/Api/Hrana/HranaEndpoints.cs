@@ -6,7 +6,6 @@ using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
-using DistDb.Node.Replication;
 
 namespace DistDb.Node.Api.Hrana;
 
@@ -66,41 +65,41 @@ internal static class HranaEndpoints
 
     private static Task PipelineAsync(
         HttpContext context,
-        ClusterNode node,
+        HranaBackend backend,
         StreamStore store,
         StreamTokenSigner seal,
         Gates gates,
         MemoryBudget budget,
         StreamOwnerProxy proxy
-    ) => ServeAsync(context, node, store, seal, gates, budget, proxy, RunPipelineAsync);
+    ) => ServeAsync(context, backend, store, seal, gates, budget, proxy, RunPipelineAsync);
 
     private static Task CursorAsync(
         HttpContext context,
-        ClusterNode node,
+        HranaBackend backend,
         StreamStore store,
         StreamTokenSigner seal,
         Gates gates,
         MemoryBudget budget,
         StreamOwnerProxy proxy
-    ) => ServeAsync(context, node, store, seal, gates, budget, proxy, RunCursorAsync);
+    ) => ServeAsync(context, backend, store, seal, gates, budget, proxy, RunCursorAsync);
 
     private static Task ServeAsync(
         HttpContext context,
-        ClusterNode node,
+        HranaBackend backend,
         StreamStore store,
         StreamTokenSigner seal,
         Gates gates,
         MemoryBudget budget,
         StreamOwnerProxy proxy,
         Func<Exchange, Task> run
-    ) => ReceiveAsync(context, node, gates, budget, async (bytes, body, database, request) =>
+    ) => ReceiveAsync(context, backend.Timeout, gates, budget, async (bytes, body, database, request) =>
         {
             var baton = HranaJson.Member(body, "baton") is { } text
                 ? Baton.Read(HranaJson.Text(text, "baton"), seal, database, request.ShownToken)
                 : Baton.Initial;
             HranaStream? kept = null;
             Failure? doubt = null;
-            if (baton.Kept is { } id && id.Node == node.Id)
+            if (baton.Kept is { } id && id.Node == backend.Self)
             {
                 kept = store.Take(id);
             }
@@ -122,7 +121,7 @@ internal static class HranaEndpoints
                 kept = null;
             }
 
-            var stream = kept ?? new(node, store, database, request.Access.Token, baton) { Doubt = doubt };
+            var stream = kept ?? new(backend, store, database, request.Access.Token, baton) { Doubt = doubt };
             using var exchange = new Exchange(context, body, stream, request, seal);
             if (kept is null && baton.Transaction == SessionState.InTransaction)
             {
@@ -133,12 +132,12 @@ internal static class HranaEndpoints
         });
 
     /// <summary>Reads the body of a request within the node's limits, and continues as <see cref="HandleAsync"/>.</summary>
-    public static async Task ReceiveAsync(HttpContext context, ClusterNode node, Gates gates, MemoryBudget budget, Handler handle)
+    public static async Task ReceiveAsync(HttpContext context, TimeSpan timeout, Gates gates, MemoryBudget budget, Handler handle)
     {
         context.Features.Set<RequestErrors.Writer>(RefuseAsync);
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var bytes = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, body => body.ToArray()).ConfigureAwait(false);
+        var bytes = await RequestBody.ReadAsync(context, timeout, memory, body => body.ToArray()).ConfigureAwait(false);
         await HandleAsync(context, bytes, memory, handle).ConfigureAwait(false);
     }
 

@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
@@ -7,7 +6,6 @@ using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
@@ -21,7 +19,8 @@ namespace DistDb.Node.Api.Hrana;
 /// <param name="store">Limits the stored texts of all streams.</param>
 /// <param name="token">The client's token, or null.</param>
 /// <param name="baton">The state to continue from. A transaction that was open there is lost.</param>
-internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseName database, StoredToken? token, Baton baton) : IDisposable
+internal sealed class HranaStream(HranaBackend backend, StreamStore store, DatabaseName database, StoredToken? token, Baton baton)
+    : IDisposable
 {
     /// <summary>The same limit as in libSQL's server.</summary>
     private const int StoredTextsMax = 50;
@@ -82,7 +81,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     public Failure? Doubt { get; set; }
 
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
-    private long? AsOf => _asOf ??= node.Authority.CreationOf(Database.Value);
+    private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
 
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
@@ -92,9 +91,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         var next = new Baton(
             _session.State,
             _session.Settings,
-            LogIndex.Max(_seen, node.AcknowledgedOf(Database.Value)),
+            LogIndex.Max(_seen, backend.AcknowledgedOf(Database.Value)),
             Doubt is null ? _counters : SessionCounters.Unknown,
-            isKept ? new(node.Id, Id, ++Sequence) : null
+            isKept ? new(backend.Self, Id, ++Sequence) : null
         )
         {
             AsOf = AsOf,
@@ -185,7 +184,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         }
 
         var probe = NewWrite(request) with { Statements = [new("SELECT 1", StatementParameters.None)], IsTransaction = true };
-        var result = await node.Writes.WriteAsync(probe, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false);
+        var result = await backend.WriteAsync(probe, request).ConfigureAwait(false);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             var isCommitted = failure.Code == FailureCode.IdReused;
@@ -238,7 +237,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         if (failure.Code == FailureCode.NotMaster)
         {
             // The leader does not know how the client reaches the master.
-            failure = new SchemaGate(node).Refusal(IsAutocommit ? null : "roll back, and begin the transaction there");
+            failure = backend.Schema.Refusal(IsAutocommit ? null : "roll back, and begin the transaction there");
         }
 
         return request.Keep(HranaFailure.Of(failure, sql));
@@ -310,10 +309,10 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         var asOf = AsOf;
         var described = await (
             _transaction is null
-                ? node.Reads.DescribeAsync(Database.Value, sql, new(node.RequestTimeout) { Memory = request.Memory }, request.Cancellation)
-                : _transaction.DescribeAsync(new(sql, StatementParameters.None), node.RequestTimeout, request.Memory, request.Cancellation)
+                ? backend.DescribeAsync(Database.Value, sql, request)
+                : _transaction.DescribeAsync(new(sql, StatementParameters.None), backend.Timeout, request.Memory, request.Cancellation)
         ).ConfigureAwait(false);
-        return node.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal
+        return backend.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal
             ? new ReadOutcome.Failed(refusal)
             : described;
     }
@@ -469,9 +468,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     private async Task<StepOutcome> SendAsync(Statement statement, HranaRequest request)
     {
-        var outcome = await _transaction!
-            .RunAsync(statement, node.RequestTimeout, request.Memory, request.Cancellation)
-            .ConfigureAwait(false);
+        var outcome = await _transaction!.RunAsync(statement, backend.Timeout, request.Memory, request.Cancellation).ConfigureAwait(false);
         if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint } && request.Key is null)
         {
             // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode. Not if the request
@@ -525,16 +522,14 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
     /// <returns>Null, or why that is not possible.</returns>
     private async ValueTask<Failure?> CatchUpAsync(HranaRequest request, bool isStrong)
     {
-        var isBehind = _seen > node.AcknowledgedOf(Database.Value);
+        var isBehind = _seen > backend.AcknowledgedOf(Database.Value);
         if (!isBehind && !isStrong)
         {
             return null;
         }
 
         // Waiting for the index itself would never end in a cluster that was restored to an earlier one.
-        var failure = await node
-            .Barrier.WaitAsync(Database.Value, new(IsStrong: true), node.Time.DeadlineAfter(node.RequestTimeout), request.Cancellation)
-            .ConfigureAwait(false);
+        var failure = await backend.CatchUpAsync(Database.Value, request).ConfigureAwait(false);
         if (failure is null)
         {
             _seen = LogIndex.Zero;
@@ -544,7 +539,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             ? failure with
             {
                 Detail = isBehind
-                    ? $"This connection has seen newer data than node {node.Id} has, and the node did not catch up in time. "
+                    ? $"This connection has seen newer data than node {backend.Self} has, and the node did not catch up in time. "
                         + "Nothing was done; try again, or use another node."
                     : $"{failure.Detail} For local reads, end this client's URL with /db/{Database.Value}/local/",
             }
@@ -563,7 +558,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             return (null, refusal);
         }
 
-        var transaction = node.OpenTransaction(
+        var transaction = backend.OpenTransaction(
             new()
             {
                 Database = Database.Value,
@@ -575,7 +570,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
             },
             out var failure
         );
-        failure ??= await transaction!.BeginAsync(node.RequestTimeout, request.Cancellation).ConfigureAwait(false);
+        failure ??= await transaction!.BeginAsync(backend.Timeout, request.Cancellation).ConfigureAwait(false);
         if (failure is not null)
         {
             return (null, failure);
@@ -597,7 +592,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
         _ = request.Access.BeginChange();
         var result = await _transaction!
-            .CommitAsync(_commitKey ?? request.Key, node.RequestTimeout, request.Cancellation)
+            .CommitAsync(_commitKey ?? request.Key, backend.Timeout, request.Cancellation)
             .ConfigureAwait(false);
         if (
             _transaction.Options.MayRenumberRows
@@ -638,21 +633,9 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
         HranaRequest request
     )
     {
-        var limits = new ReadLimits(node.RequestTimeout)
-        {
-            RowsMax = long.MaxValue,
-            Memory = request.Memory,
-            Caller = request.Access.Caller,
-            AsOf = AsOf,
-        };
-        switch (await node.Reads.QueryAsync(Database.Value, statement, default, limits, request.Cancellation).ConfigureAwait(false))
+        switch (await backend.QueryAsync(Database.Value, statement, AsOf, request).ConfigureAwait(false))
         {
             case QueryResult.Done { Rows: var rows }:
-                if (node.RecordsReads)
-                {
-                    node.RecordRead(request.Client, request.Access.TokenName, Database.Value, statement.Sql);
-                }
-
                 return (new(0, 0, rows), null);
             case QueryResult.NotDone { Failure: { Code: not (FailureCode.SqlError or FailureCode.NoSuchDatabase) } failure }:
                 return (null, failure);
@@ -698,7 +681,7 @@ internal sealed class HranaStream(ClusterNode node, StreamStore store, DatabaseN
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
     {
-        var result = await node.Writes.WriteAsync(write, node.RequestTimeout, request.Memory, request.Cancellation).ConfigureAwait(false);
+        var result = await backend.WriteAsync(write, request).ConfigureAwait(false);
         _counters = result switch
         {
             WriteResult.Done { Results: var results } => StatementResult.CountersAfter(results) ?? _counters,

@@ -39,7 +39,7 @@ internal static class StatelessEndpoints
                 .MapPost(pattern, context =>
                     HranaEndpoints.ReceiveAsync(
                         context,
-                        Get<ClusterNode>(context),
+                        Get<HranaBackend>(context).Timeout,
                         Get<Gates>(context),
                         Get<MemoryBudget>(context),
                         InNewStream(context, run)
@@ -81,7 +81,7 @@ internal static class StatelessEndpoints
             Writer write;
             using (
                 var stream = new HranaStream(
-                    Get<ClusterNode>(context),
+                    Get<HranaBackend>(context),
                     Get<StreamStore>(context),
                     database,
                     request.Access.Token,

@@ -4,6 +4,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Api.Monitoring;
 
@@ -19,35 +20,47 @@ internal static class ActivityEndpoints
         routes.MapDelete("/activity/{id}", CancelAsync).Needs(TokenRole.Read).IsAudited();
     }
 
-    private static async Task<IResult> ListAsync(HttpContext context, ClusterNode node, ClusterPoll poll) =>
-        Results.Json(await ReadAsync(context, node, poll).ConfigureAwait(false), ApiJsonContext.Default.ActivityAnswer);
+    private static async Task<IResult> ListAsync(HttpContext context, ClusterTopology topology, NodeActivity activity, ClusterPoll poll) =>
+        Results.Json(await ReadAsync(context, topology, activity, poll).ConfigureAwait(false), ApiJsonContext.Default.ActivityAnswer);
 
-    private static async Task<ActivityAnswer> ReadAsync(HttpContext context, ClusterNode node, ClusterPoll poll)
+    private static async Task<ActivityAnswer> ReadAsync(
+        HttpContext context,
+        ClusterTopology topology,
+        NodeActivity activity,
+        ClusterPoll poll
+    )
     {
         if (ClusterPoll.IsLocal(context))
         {
-            return new(ListOwn(context, node), []);
+            return new(ListOwn(context, activity), []);
         }
 
         var (answers, missing) = await poll.GetAsync(context, "/activity", ApiJsonContext.Default.ActivityAnswer).ConfigureAwait(false);
-        answers.Add((node.Id.Value, new(ListOwn(context, node), [])));
+        answers.Add((topology.Self.Value, new(ListOwn(context, activity), [])));
         var isOwn = answers
             .SelectMany(answer => answer.Answer.Activity, (answer, item) => (answer.Node, Item: item))
             .ToLookup(entry => entry.Item.Node == entry.Node, entry => entry.Item);
         return new(ActivityItem.Merge(isOwn[true], isOwn[false]), missing);
     }
 
-    private static List<ActivityItem> ListOwn(HttpContext context, ClusterNode node)
+    private static List<ActivityItem> ListOwn(HttpContext context, NodeActivity activity)
     {
         var access = ClientAccess.Of(context);
-        return node.Activity.List().FindAll(item => access.Role == TokenRole.Admin || item.TokenId == access.Token?.Id);
+        return activity.List().FindAll(item => access.Role == TokenRole.Admin || item.TokenId == access.Token?.Id);
     }
 
-    private static async Task CancelAsync(string id, HttpContext context, ClusterNode node, ClusterPoll poll, StreamOwnerProxy proxy)
+    private static async Task CancelAsync(
+        string id,
+        HttpContext context,
+        ClusterTopology topology,
+        NodeActivity activity,
+        ClusterPoll poll,
+        StreamOwnerProxy proxy
+    )
     {
         var item = ActivityId.NodeOf(id) is null
             ? null
-            : (await ReadAsync(context, node, poll).ConfigureAwait(false)).Activity.FirstOrDefault(item => item.Id == id);
+            : (await ReadAsync(context, topology, activity, poll).ConfigureAwait(false)).Activity.FirstOrDefault(item => item.Id == id);
         if (item is null)
         {
             throw new RequestRejectedException(
@@ -58,8 +71,8 @@ internal static class ActivityEndpoints
         }
 
         // Only the leader can tell whether a write will be in the log.
-        var owner = ActivityId.IsOfWrite(id) ? node.Leader ?? node.Id : new NodeId(item.Node);
-        if (owner != node.Id && !ClusterPoll.IsLocal(context) && item.State != ActivityItem.Committing)
+        var owner = ActivityId.IsOfWrite(id) ? topology.Leader ?? topology.Self : new NodeId(item.Node);
+        if (owner != topology.Self && !ClusterPoll.IsLocal(context) && item.State != ActivityItem.Committing)
         {
             ClusterPoll.MakeLocal(context);
             if (await proxy.ForwardAsync(context, owner, ReadOnlyMemory<byte>.Empty).ConfigureAwait(false) is not null)
@@ -74,7 +87,7 @@ internal static class ActivityEndpoints
         }
 
         _ = ClientAccess.Of(context).BeginChange();
-        context.Response.StatusCode = node.Activity.Cancel(id)
+        context.Response.StatusCode = activity.Cancel(id)
             ? StatusCodes.Status204NoContent
             : throw new RequestRejectedException(
                 FailureCode.Conflict,

@@ -12,7 +12,7 @@ namespace DistDb.Node.Api.Monitoring;
 internal sealed record MissingNode(int Node, string Detail);
 
 /// <summary>Requests the other members' parts of an answer, with the client's own credentials. Thread safe.</summary>
-internal sealed class ClusterPoll(ClusterNode node, TlsStore tls) : IDisposable
+internal sealed class ClusterPoll(ClusterTopology topology, RequestTimeouts timeouts, TlsStore tls) : IDisposable
 {
     /// <summary>The parameter of the URL that asks for one node's part only.</summary>
     private const string Local = "local";
@@ -36,7 +36,7 @@ internal sealed class ClusterPoll(ClusterNode node, TlsStore tls) : IDisposable
     )
         where T : class
     {
-        var all = await Task.WhenAll(node.Peers.Select(peer => GetAsync(context, peer, path, type))).ConfigureAwait(false);
+        var all = await Task.WhenAll(topology.Peers.Select(peer => GetAsync(context, peer, path, type))).ConfigureAwait(false);
         return (
             [.. all.Where(one => one.Answer is not null).Select(one => (one.Node, one.Answer!))],
             [.. all.Where(one => one.Answer is null).Select(one => new MissingNode(one.Node, one.Problem)).OrderBy(one => one.Node)]
@@ -53,12 +53,15 @@ internal sealed class ClusterPoll(ClusterNode node, TlsStore tls) : IDisposable
     )
         where T : class
     {
-        if (!node.ViewOf(peer).Link.IsConnected || !Uri.TryCreate($"{node.AddressOf(peer)}{path}?{Local}", UriKind.Absolute, out var url))
+        if (
+            !topology.ViewOf(peer).Link.IsConnected
+            || !Uri.TryCreate($"{topology.AddressOf(peer)}{path}?{Local}", UriKind.Absolute, out var url)
+        )
         {
             return (peer.Value, null, "It is not connected.");
         }
 
-        using var limit = node.Time.DeadlineAfter(_timeout).CancelAfter(context.RequestAborted);
+        using var limit = timeouts.Time.DeadlineAfter(_timeout).CancelAfter(context.RequestAborted);
         using var request = new HttpRequestMessage(HttpMethod.Get, url);
         if (context.Request.Headers.Authorization is [{ } authorization])
         {

@@ -8,6 +8,8 @@ using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Status;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Monitoring;
 
@@ -25,12 +27,18 @@ internal static class StatementEndpoints
         routes.MapPost("/statements/plan", ExplainAsync).Needs(TokenRole.Read);
     }
 
-    private static async Task<IResult> ListAsync(HttpContext context, ClusterNode node, ClusterPoll poll, Gates gates)
+    private static async Task<IResult> ListAsync(
+        HttpContext context,
+        Authority authority,
+        NodeActivity activity,
+        ClusterPoll poll,
+        Gates gates
+    )
     {
         using var slot = gates.Requests.Enter(context);
         var access = ClientAccess.Of(context);
         StatementsAnswer answer = new(
-            [.. node.Activity.Statistics.List(database => node.Authority.IdOf(database.Name) == database && access.MayUse(database.Name))],
+            [.. activity.Statistics.List(database => authority.IdOf(database.Name) == database && access.MayUse(database.Name))],
             []
         );
         if (!ClusterPoll.IsLocal(context))
@@ -50,7 +58,13 @@ internal static class StatementEndpoints
         return Results.Json(answer, ApiJsonContext.Default.StatementsAnswer);
     }
 
-    private static async Task<IResult> ExplainAsync(HttpContext context, ClusterNode node, Gates gates)
+    private static async Task<IResult> ExplainAsync(
+        HttpContext context,
+        RequestTimeouts timeouts,
+        LocalDatabases local,
+        ReadService reads,
+        Gates gates
+    )
     {
         using var slot = gates.Requests.Enter(context);
         var memory = RequestBody.OpenMemory(context);
@@ -73,7 +87,7 @@ internal static class StatementEndpoints
             throw StrictJson.Bad($"\"sql\" must be complete statements of 1 to {SqlNormalizer.LengthMax} characters. Nothing was done.");
         }
 
-        var deadline = node.Time.DeadlineAfter(node.RequestTimeout);
+        var deadline = timeouts.NewDeadline();
         List<string> plan = [];
         string? index = null;
         foreach (var statement in StatementSplitter.Split(normalized).Where(IsPlanned))
@@ -89,7 +103,7 @@ internal static class StatementEndpoints
                 await _advisor.WaitAsync(context.RequestAborted).ConfigureAwait(false);
                 try
                 {
-                    index = node.SuggestIndex(
+                    index = local.SuggestIndex(
                         statement.Text,
                         [.. schema.Select(o => new SchemaObject(o[0].Integer, o[1].Text, o[2].Text, o[3].Text, o[4].Text))]
                     );
@@ -106,7 +120,7 @@ internal static class StatementEndpoints
         async Task<IReadOnlyList<SqlValue[]>> QueryAsync(Statement query)
         {
             var limits = new ReadLimits(deadline.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            var read = await node.Reads.QueryAsync(database.Value, query, default, limits, context.RequestAborted).ConfigureAwait(false);
+            var read = await reads.QueryAsync(database.Value, query, default, limits, context.RequestAborted).ConfigureAwait(false);
 
             // The name may belong to another tenant by now.
             ClientAccess.Of(context).Require(database);

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Pipeline;
 
@@ -15,7 +16,8 @@ namespace DistDb.Node.Api.Pipeline;
 /// <param name="getSecrets">Returns the accepted cluster secrets, which give full access.</param>
 /// <param name="isLoopback">Whether the node is reachable from this machine only. Other nodes always require tokens.</param>
 internal sealed class AccessControl(
-    ClusterNode node,
+    Authority authority,
+    TokenDirectory directory,
     BrowserGuard browsers,
     ConnectionLimit connections,
     TokenUses uses,
@@ -32,7 +34,7 @@ internal sealed class AccessControl(
             );
 
     /// <summary>Whether clients need tokens, as far as this node knows.</summary>
-    public AccessMode Mode => ModeOf(node.Tokens);
+    public AccessMode Mode => ModeOf(directory.Current);
 
     /// <summary>When this node last accepted each token.</summary>
     public TokenUses Uses => uses;
@@ -168,7 +170,7 @@ internal sealed class AccessControl(
         }
 
         // Read only once, so that both checks use the same tokens.
-        var tokens = node.Tokens;
+        var tokens = directory.Current;
         var mode = ModeOf(tokens);
         if (browsers.Refuse(context.Request, isOpen: mode is AccessMode.Open or AccessMode.Unknown) is { } foreign)
         {
@@ -182,7 +184,7 @@ internal sealed class AccessControl(
             mode == AccessMode.Unknown && rule.IsLocalRead?.Invoke(context.Request) == true
                 ? TokenRole.Read
                 : rule.Needed ?? TokenRole.Read,
-            node.Now
+            directory.Now
         );
         if (access is not null && rule.Needed is not null && connections.AddClient(context, access.Share) is { } full)
         {
@@ -196,7 +198,7 @@ internal sealed class AccessControl(
 
         uses.Add(access.Token);
         var client = AddressOf(context);
-        var watch = rule.Needed is null ? null : new RequestWatch(context, StoredToken.CallerOf(client, access.Token), node.Authority);
+        var watch = rule.Needed is null ? null : new RequestWatch(context, StoredToken.CallerOf(client, access.Token), authority);
         context.Features.Set(access with { Client = client, Watch = watch });
         return watch is null ? next(context) : WatchAsync(context, watch, next);
     }
@@ -210,8 +212,8 @@ internal sealed class AccessControl(
     /// <param name="shown">The client's token, or null.</param>
     public (ClientAccess? Access, Failure? Refusal) Authorize(string? shown, TokenRole needed)
     {
-        var tokens = node.Tokens;
-        return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, shown, needed, node.Now);
+        var tokens = directory.Current;
+        return Authorize(ModeOf(tokens), tokens ?? TokenSet.Empty, shown, needed, directory.Now);
     }
 
     /// <summary>The client's IP address. IPv4 addresses on an IPv6 socket are converted back.</summary>
@@ -231,7 +233,7 @@ internal sealed class AccessControl(
         }
     }
 
-    private AccessMode ModeOf(TokenSet? tokens) => ModeOf(tokens, isLoopback, node.AwaitsFirstToken);
+    private AccessMode ModeOf(TokenSet? tokens) => ModeOf(tokens, isLoopback, directory.AwaitsFirst);
 
     private static Task RefuseAsync(HttpContext context, Failure refusal) => Problem.ToResult(refusal).ExecuteAsync(context);
 }

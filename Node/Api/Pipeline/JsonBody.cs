@@ -22,7 +22,7 @@ internal static class JsonBody
     {
         // ASP.NET Core rejects larger bodies.
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = BytesMax;
-        var timeout = context.RequestServices.GetRequiredService<ClusterNode>().RequestTimeout;
+        var timeout = context.RequestServices.GetRequiredService<RequestTimeouts>().Default;
         byte[] bytes;
         try
         {

@@ -160,7 +160,7 @@ internal sealed class JsonOutput : IDisposable
 
         try
         {
-            await flush.AsTask().WaitAsync(_context.RequestServices.GetRequiredService<ClusterNode>().RequestTimeout).ConfigureAwait(false);
+            await flush.AsTask().WaitAsync(_context.RequestServices.GetRequiredService<RequestTimeouts>().Default).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {

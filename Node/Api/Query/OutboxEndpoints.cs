@@ -4,6 +4,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Offline;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Query;
 
@@ -27,10 +28,16 @@ internal static class OutboxEndpoints
         routes.MapPost("/outbox/discard", Discard).Needs(TokenRole.Write, isLocalRead: _ => true).IsAudited();
     }
 
-    private static IResult List(HttpContext context, ClusterNode node, Gates gates)
+    private static IResult List(
+        HttpContext context,
+        ClusterTopology topology,
+        OfflineService offline,
+        TokenDirectory directory,
+        Gates gates
+    )
     {
         using var slot = gates.Requests.Enter(context);
-        var parameters = ReadParameters(context, node, "database", "id", "state", "limit");
+        var parameters = ReadParameters(context, offline, directory, "database", "id", "state", "limit");
         var database = parameters.ContainsKey("database") ? DatabaseOf(context, parameters) : null;
         var (id, state) = (parameters.GetValueOrDefault("id"), parameters.GetValueOrDefault("state"));
         var limit = DefaultLimit;
@@ -46,7 +53,7 @@ internal static class OutboxEndpoints
         }
 
         var access = ClientAccess.Of(context);
-        var queues = node.Offline.Outbox.List(name => (database is null || name == database) && access.MayUse(name), SeesOrphans(access));
+        var queues = offline.Outbox.List(name => (database is null || name == database) && access.MayUse(name), SeesOrphans(access));
         var all = queues.SelectMany(queue => queue.Writes, (queue, write) => (Write: write, Queue: queue));
         var conflictCount = all.Count(item => item.Write.Conflict is not null);
         long bytes = 0;
@@ -64,7 +71,7 @@ internal static class OutboxEndpoints
 
         return Results.Json(
             new(
-                node.Id.Value,
+                topology.Self.Value,
                 queues.Sum(queue => queue.Writes.Count) - conflictCount,
                 conflictCount,
                 [.. selected.Select(item => OutboxWrite.Of(item.Write, item.Queue))]
@@ -73,26 +80,26 @@ internal static class OutboxEndpoints
         );
     }
 
-    private static IResult Retry(HttpContext context, ClusterNode node)
+    private static IResult Retry(HttpContext context, Authority authority, OfflineService offline, TokenDirectory directory)
     {
-        var parameters = ReadParameters(context, node, "database", "id", "all", "accept_keys", "accept_schema", "take_over");
+        var parameters = ReadParameters(context, offline, directory, "database", "id", "all", "accept_keys", "accept_schema", "take_over");
         var (database, id, acceptsKeys) = (DatabaseOf(context, parameters), IdOf(parameters), IsSet(parameters, "accept_keys"));
         var (access, takesOver, acceptsSchema) = (
             ClientAccess.Of(context),
             IsSet(parameters, "take_over"),
             IsSet(parameters, "accept_schema")
         );
-        var (caller, databaseId) = (access.BeginChange(), node.Offline.IdOf(database));
-        return Answer(node.Offline.Outbox.Retry(database, id, Change, SeesOrphans(access)));
+        var (caller, databaseId) = (access.BeginChange(), offline.IdOf(database));
+        return Answer(offline.Outbox.Retry(database, id, Change, SeesOrphans(access)));
 
         OfflineWrite Change(OfflineWrite write)
         {
-            if (write.IsOrphan && node.Authority.CreationOf(database) is null)
+            if (write.IsOrphan && authority.CreationOf(database) is null)
             {
                 throw new RequestRejectedException(Outbox.Dropped);
             }
 
-            var (ended, isMoved) = (node.Authority.CheckToken(write.Command.Caller, database), write.DatabaseId != databaseId);
+            var (ended, isMoved) = (authority.CheckToken(write.Command.Caller, database), write.DatabaseId != databaseId);
 
             // A client that names a conflict has seen its reason. Otherwise, it may not know whose writes it would commit.
             var isKnown = id is not null && write.Conflict?.Failure.Code is FailureCode.Unauthorized or FailureCode.NoSuchDatabase;
@@ -124,19 +131,24 @@ internal static class OutboxEndpoints
     /// <summary>A token for some databases was not made for the earlier ones with their names.</summary>
     private static bool SeesOrphans(ClientAccess access) => access.Databases.Count == 0;
 
-    private static IResult Discard(HttpContext context, ClusterNode node)
+    private static IResult Discard(HttpContext context, OfflineService offline, TokenDirectory directory)
     {
-        var parameters = ReadParameters(context, node, "database", "id", "all");
+        var parameters = ReadParameters(context, offline, directory, "database", "id", "all");
         var (database, id, access) = (DatabaseOf(context, parameters), IdOf(parameters), ClientAccess.Of(context));
         _ = access.BeginChange();
-        return Answer(node.Offline.Outbox.Discard(database, id, SeesOrphans(access)));
+        return Answer(offline.Outbox.Discard(database, id, SeesOrphans(access)));
     }
 
     private static IResult Answer(Failure? failure) => failure is null ? Results.NoContent() : Problem.ToResult(failure);
 
     /// <summary>Also rejects the request if this node has no data, and so cannot know whether the client needs a token.</summary>
-    private static Dictionary<string, string> ReadParameters(HttpContext context, ClusterNode node, params string[] known) =>
-        node.Tokens is null && !ClientAccess.Of(context).IsApplication && node.Offline.Refusal is { } refusal
+    private static Dictionary<string, string> ReadParameters(
+        HttpContext context,
+        OfflineService offline,
+        TokenDirectory directory,
+        params string[] known
+    ) =>
+        directory.Current is null && !ClientAccess.Of(context).IsApplication && offline.Refusal is { } refusal
             ? throw new RequestRejectedException(refusal)
             : context.Request.Query.ToDictionary(
                 parameter => parameter.Key,

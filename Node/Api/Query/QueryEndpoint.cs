@@ -16,7 +16,9 @@ namespace DistDb.Node.Api.Query;
 /// not wait for it, and <c>GET /history</c> rows of the query history.
 /// </summary>
 internal sealed class QueryEndpoint(
-    ClusterNode node,
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
+    Authority authority,
     QueryService queries,
     SchemaGate schema,
     Gates gates,
@@ -42,7 +44,7 @@ internal sealed class QueryEndpoint(
         var started = Stopwatch.GetTimestamp();
 
         // Ignores the Content-Type, because curl sends that of a form by default.
-        var (request, statements) = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, parse).ConfigureAwait(false);
+        var (request, statements) = await RequestBody.ReadAsync(context, timeouts.Default, memory, parse).ConfigureAwait(false);
         await (
             request is null
                 ? StatelessEndpoints.ServeStatementsAsync(context, statements!, memory)
@@ -66,10 +68,10 @@ internal sealed class QueryEndpoint(
         }
 
         ClientAccess.Of(context).Require(database);
-        var write = queued.Find(database.Value, id, node.Authority.CreationOf(database.Value), ClientAccess.Of(context).Token?.Id)
+        var write = queued.Find(database.Value, id, authority.CreationOf(database.Value), ClientAccess.Of(context).Token?.Id)
             ?? throw new RequestRejectedException(
                 FailureCode.NoSuchWrite,
-                $"Node {node.Id} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
+                $"Node {topology.Self} does not know the write \"{id}\" in the database \"{database}\" (?database=). Ask the node that "
                     + $"accepted it; it keeps results for {DetachedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
                     + "that you sent with an \"id\" can be sent again: it is executed only once. GET /outbox lists offline writes."
             );
@@ -108,7 +110,7 @@ internal sealed class QueryEndpoint(
         }
 
         await Results
-            .Json(new(write.Id, node.Id.Value), ApiJsonContext.Default.QueuedWriteAnswer, statusCode: StatusCodes.Status202Accepted)
+            .Json(new(write.Id, topology.Self.Value), ApiJsonContext.Default.QueuedWriteAnswer, statusCode: StatusCodes.Status202Accepted)
             .ExecuteAsync(context)
             .ConfigureAwait(false);
     }
@@ -167,7 +169,7 @@ internal sealed class QueryEndpoint(
     {
         var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         context.Response.ContentType = "application/json";
-        AnswerHeaders.Set(context.Response, index, node.Id);
+        AnswerHeaders.Set(context.Response, index, topology.Self);
         using var output = new JsonOutput(context, isPretty);
         var json = output.Json;
         json.WriteStartObject();
@@ -184,7 +186,7 @@ internal sealed class QueryEndpoint(
 
         await WriteResultsAsync(output, request, results, asObjects).ConfigureAwait(false);
         SessionCountersJson.Write(json, request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters);
-        ResultJson.WriteOrigin(json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+        ResultJson.WriteOrigin(json, index.Value, topology.Self.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         json.WriteEndObject();
         await output.EndAsync().ConfigureAwait(false);
     }

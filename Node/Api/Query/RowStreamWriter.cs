@@ -12,7 +12,7 @@ namespace DistDb.Node.Api.Query;
 /// Sends the rows of a query at the speed at which the client receives them. After the status was sent, an error can only be reported by
 /// aborting the connection, so that clients do not mistake a partial result for the complete one.
 /// </summary>
-internal sealed class RowStreamWriter(ClusterNode node, ILogger<RowStreamWriter> logger)
+internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts timeouts, ILogger<RowStreamWriter> logger)
 {
     /// <param name="context">The request; its response has not begun.</param>
     /// <param name="index">The log index that the rows reflect.</param>
@@ -23,8 +23,8 @@ internal sealed class RowStreamWriter(ClusterNode node, ILogger<RowStreamWriter>
     public async Task SendAsync(HttpContext context, LogIndex index, RowSet first, QueryRows? rest, long started, TimeSpan limit)
     {
         // Buffered rows block no other request, so the client may take as long as a request may last.
-        using var timeoutSource = node
-            .Time.DeadlineAfter(limit > node.RequestTimeout ? limit : node.RequestTimeout)
+        using var timeoutSource = timeouts
+            .Time.DeadlineAfter(limit > timeouts.Default ? limit : timeouts.Default)
             .CancelAfter(context.RequestAborted);
         try
         {
@@ -53,7 +53,7 @@ internal sealed class RowStreamWriter(ClusterNode node, ILogger<RowStreamWriter>
         using var output = new JsonOutput(context, isPretty) { Stopped = rest?.Stopped ?? cancellationToken };
         var csv = AnswerFormat.IsCsv(context.Request.Headers.Accept) ? new CsvRowsWriter(response.BodyWriter) : null;
         response.ContentType = csv is null ? "application/json" : CsvRowsWriter.ContentType;
-        AnswerHeaders.Set(response, index, node.Id);
+        AnswerHeaders.Set(response, index, topology.Self);
         IReadOnlyList<string>? keys = null;
         if (csv is null)
         {
@@ -90,7 +90,7 @@ internal sealed class RowStreamWriter(ClusterNode node, ILogger<RowStreamWriter>
         if (csv is null)
         {
             output.Json.WriteEndArray();
-            ResultJson.WriteOrigin(output.Json, index.Value, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+            ResultJson.WriteOrigin(output.Json, index.Value, topology.Self.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
             output.Json.WriteEndObject();
             output.Json.Flush();
         }

@@ -15,9 +15,9 @@ namespace DistDb.Node.Api.Sessions;
 /// Forwards a request to the node that owns its stream or transaction. The client's credentials are forwarded and checked there again. So
 /// clients can use any node, for example behind a load balancer.
 /// </summary>
-/// <param name="node">Provides the members' addresses.</param>
+/// <param name="topology">Provides the members' addresses.</param>
 /// <param name="tls">Provides the trusted certificates.</param>
-internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDisposable
+internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) : IDisposable
 {
     /// <summary>
     /// The answer to a forwarded call arrives before its memory is reserved. Most are those of schema changes, without rows.
@@ -37,7 +37,7 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
     /// <returns>Null, or why there is no response. Then nothing was written.</returns>
     public async Task<Unanswered?> ForwardAsync(HttpContext context, NodeId owner, ReadOnlyMemory<byte> body)
     {
-        if (node.AddressOf(owner) is not { Length: > 0 } address)
+        if (topology.AddressOf(owner) is not { Length: > 0 } address)
         {
             return new($"The stream's node {owner} is no longer a member of the cluster.", MayHaveArrived: false);
         }
@@ -107,9 +107,13 @@ internal sealed class StreamOwnerProxy(ClusterNode node, TlsStore tls) : IDispos
     /// the inner exception an <see cref="InvalidDataException"/>.</exception>
     public async Task<Answer> ForwardAsync(Call call, NodeId owner, string? token, CancellationToken cancellation)
     {
-        if (node.AddressOf(owner) is not { Length: > 0 } address)
+        if (topology.AddressOf(owner) is not { Length: > 0 } address)
         {
-            throw new NodeFailure(new(node.AddressOf(node.Id)), DistDbException.Unreachable, "that is no longer a member of the cluster.");
+            throw new NodeFailure(
+                new(topology.AddressOf(topology.Self)),
+                DistDbException.Unreachable,
+                "that is no longer a member of the cluster."
+            );
         }
 
         var network = new NetworkTransport(new(_http.Current, token), new(ConnectionLimits.FailoverSilence, AnswerBytesMax));

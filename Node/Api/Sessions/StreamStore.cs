@@ -18,7 +18,7 @@ namespace DistDb.Node.Api.Sessions;
 /// Number of ended transactions to keep, of about 1 KiB each; one with a long error counts several times. If there are more, the tokens
 /// with the most lose their oldest.
 /// </param>
-internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, long storedCharsMax = 16 << 20, int endedMax = 100_000)
+internal sealed class StreamStore(TransactionLimits limits, int streamsMax = 10_000, long storedCharsMax = 16 << 20, int endedMax = 100_000)
     : BackgroundService
 {
     /// <summary>Streams that were idle for longer lose their stored texts.</summary>
@@ -98,7 +98,7 @@ internal sealed class StreamStore(ClusterNode node, int streamsMax = 10_000, lon
     internal void Sweep()
     {
         var now = Environment.TickCount64;
-        var transactionMax = node.TransactionLimits.Timeout + _endKept;
+        var transactionMax = limits.Timeout + _endKept;
         foreach (
             var stream in _streams.Values.Where(s =>
                 !s.HasLiveTransaction && now - s.UsedAtMs > (long)(s.IsAutocommit ? _idleMax : transactionMax).TotalMilliseconds

@@ -14,7 +14,9 @@ namespace DistDb.Node.Api.Sessions;
 /// rolls it back, on any node.
 /// </summary>
 internal sealed class TransactionEndpoints(
-    ClusterNode node,
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
+    TransactionLimits limits,
     TransactionService transactions,
     StreamOwnerProxy proxy,
     SchemaGate schema,
@@ -39,9 +41,7 @@ internal sealed class TransactionEndpoints(
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var steps = await RequestBody
-            .ReadAsync(context, node.RequestTimeout, memory, TransactionStepsParser.ParseBegin)
-            .ConfigureAwait(false);
+        var steps = await RequestBody.ReadAsync(context, timeouts.Default, memory, TransactionStepsParser.ParseBegin).ConfigureAwait(false);
         KeptTransaction kept;
         string id;
         try
@@ -81,10 +81,10 @@ internal sealed class TransactionEndpoints(
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var body = await RequestBody.ReadAsync(context, node.RequestTimeout, memory, bytes => bytes.ToArray()).ConfigureAwait(false);
+        var body = await RequestBody.ReadAsync(context, timeouts.Default, memory, bytes => bytes.ToArray()).ConfigureAwait(false);
         var steps = TransactionStepsParser.Parse(body);
         var stream = transactions.ReadId(id);
-        if (stream.Node == node.Id)
+        if (stream.Node == topology.Self)
         {
             (var kept, steps) = transactions.Find(stream, context.Request.Headers[ViaHeader], steps, ClientAccess.Of(context));
             await RunAsync(context, kept, steps, id, memory).ConfigureAwait(false);
@@ -112,7 +112,7 @@ internal sealed class TransactionEndpoints(
 
         var (isPretty, asObjects) = AnswerFormat.JsonOptionsOf(context.Request);
         context.Response.ContentType = "application/json";
-        AnswerHeaders.Set(context.Response, new(outcome.Index), node.Id);
+        AnswerHeaders.Set(context.Response, new(outcome.Index), topology.Self);
         using var output = new JsonOutput(context, isPretty);
         var json = output.Json;
         json.WriteStartObject();
@@ -121,7 +121,7 @@ internal sealed class TransactionEndpoints(
             json.WriteString("id"u8, id);
             json.WriteString("database"u8, transaction.Options.Database);
             json.WriteString("mode"u8, begin.ModeName);
-            json.WriteNumber("idle_ms"u8, (long)node.TransactionLimits.Idle.TotalMilliseconds);
+            json.WriteNumber("idle_ms"u8, (long)limits.Idle.TotalMilliseconds);
             json.WriteNumber("timeout_ms"u8, (long)transaction.Duration.TotalMilliseconds);
         }
 
@@ -129,7 +129,7 @@ internal sealed class TransactionEndpoints(
         await ResultJson.WriteResultsAsync(output, outcome.Results, asObjects, transaction.Options.HidesIds).ConfigureAwait(false);
         SessionCountersJson.Write(json, outcome.Counters);
         json.WriteString("state"u8, outcome.State);
-        ResultJson.WriteOrigin(json, outcome.Index, node.Id.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
+        ResultJson.WriteOrigin(json, outcome.Index, topology.Self.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         json.WriteEndObject();
         await output.EndAsync().ConfigureAwait(false);
     }

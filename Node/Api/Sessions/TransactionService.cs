@@ -37,7 +37,15 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
 /// <summary>
 /// Begins interactive transactions and executes their steps, whether these have arrived as JSON or as calls of the provider. Thread safe.
 /// </summary>
-internal sealed class TransactionService(ClusterNode node, SchemaGate schema, StreamStore store, StreamTokenSigner seal)
+internal sealed class TransactionService(
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
+    ReplicaPosition position,
+    TransactionRegistry registry,
+    SchemaGate schema,
+    StreamStore store,
+    StreamTokenSigner seal
+)
 {
     /// <summary>
     /// Begins a transaction without executing its statements. If its client does not receive the id, the caller must dispose the
@@ -56,19 +64,19 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
         {
             throw new RequestRejectedException(
                 FailureCode.NotMaster,
-                $"A transaction that changes the schema must begin on the master: node {node.Master} at "
+                $"A transaction that changes the schema must begin on the master: node {topology.Master} at "
                     + $"{schema.MasterAddress}. Nothing was done; send the request there."
             );
         }
 
-        var transaction = node.OpenTransaction(options, out var failure) ?? throw new RequestRejectedException(failure!);
+        var transaction = registry.Open(options, out var failure) ?? throw new RequestRejectedException(failure!);
         try
         {
-            var limit = node.TimeoutOf(steps.Timeout, options.Token);
+            var limit = timeouts.Of(steps.Timeout, options.Token);
             failure = await transaction.BeginAsync(limit, isStatementNext: steps.Statements.Count > 0, cancellation).ConfigureAwait(false);
             var kept = failure is null ? new KeptTransaction(transaction) : throw new RequestRejectedException(failure);
             store.Keep(kept);
-            return (kept, seal.Write(new(node.Id, kept.Id, 0)));
+            return (kept, seal.Write(new(topology.Self, kept.Id, 0)));
         }
         catch
         {
@@ -87,7 +95,7 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
     /// Names this node in a request that it forwards: the transaction's id, signed with this node instead of the owner. Clients never get
     /// it.
     /// </summary>
-    public string ViaFor(StreamId transaction) => seal.Write(transaction with { Node = node.Id });
+    public string ViaFor(StreamId transaction) => seal.Write(transaction with { Node = topology.Self });
 
     /// <summary>Finds a transaction of this node.</summary>
     /// <param name="via">The result of <see cref="ViaFor"/> if another node has forwarded the request; otherwise null.</param>
@@ -95,7 +103,7 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
     /// <exception cref="RequestRejectedException">It is gone, or belongs to another token.</exception>
     public (KeptTransaction Kept, TransactionSteps Steps) Find(StreamId id, string? via, TransactionSteps steps, ClientAccess access) =>
         store.Find(id.Id) is { } kept && kept.Transaction.Options.Token?.Id == access.Token?.Id
-            ? (kept, steps with { Via = via is not null && seal.Read(via) is { } relay && relay.Id == id.Id ? relay.Node : node.Id })
+            ? (kept, steps with { Via = via is not null && seal.Read(via) is { } relay && relay.Id == id.Id ? relay.Node : topology.Self })
             : throw new RequestRejectedException(
                 FailureCode.NoSuchTransaction,
                 "The node no longer has this transaction: it ended a while ago, or the node was restarted "
@@ -129,7 +137,7 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
                 ? new(kept.State)
                 {
                     Results = results,
-                    Index = kept.CommittedIndex ?? node.AcknowledgedOf(kept.Transaction.Options.Database).Value,
+                    Index = kept.CommittedIndex ?? position.AcknowledgedOf(kept.Transaction.Options.Database).Value,
                     Counters = steps.Counters is null ? null : kept.Counters,
                 }
                 : failed with
@@ -191,7 +199,7 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
     )
     {
         var transaction = kept.Transaction;
-        var limit = node.TimeoutOf(steps.Timeout, transaction.Options.Token);
+        var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
         foreach (var statement in steps.Statements)
         {
             if (
@@ -251,7 +259,7 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
         _ = access.BeginChange();
 
         // Wait even if the client disconnects, because a repeated commit must get this result.
-        var limit = node.TimeoutOf(steps.Timeout, transaction.Options.Token);
+        var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
         var result = await transaction.CommitAsync(steps.Id, limit, CancellationToken.None).ConfigureAwait(false);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
@@ -295,12 +303,12 @@ internal sealed class TransactionService(ClusterNode node, SchemaGate schema, St
             throw StrictJson.Bad("\"lock_at_first_write\": true is valid only for the mode deferred. Nothing was done.");
         }
 
-        var limits = node.TransactionLimits;
+        var limits = registry.Limits;
         var duration =
             request.DurationMs is { } ms ? TimeSpan.FromMilliseconds(ms)
             : request.KeepsAlive ? new[] { limits.Lifetime, limits.Timeout }.Max()
             : (TimeSpan?)null;
-        var durationMax = new[] { limits.Lifetime, limits.Timeout, node.TimeoutOf(duration, access.Token) }.Max();
+        var durationMax = new[] { limits.Lifetime, limits.Timeout, timeouts.Of(duration, access.Token) }.Max();
         return new()
         {
             Database = database.Value,

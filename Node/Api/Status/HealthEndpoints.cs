@@ -1,5 +1,4 @@
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
@@ -32,20 +31,20 @@ internal static class HealthEndpoints
         foreach (var path in (string[])["/health/live", "/health"])
         {
             routes
-                .MapGet(path, (HttpContext context, HealthCheckService checks, ClusterNode node) =>
-                    AnswerAsync(Live, context, checks, node)
+                .MapGet(path, (HttpContext context, HealthCheckService checks, NodeMonitor monitor) =>
+                    AnswerAsync(Live, context, checks, monitor)
                 )
                 .IsOpenToAll();
         }
 
         routes
-            .MapGet("/health/ready", (HttpContext context, HealthCheckService checks, ClusterNode node) =>
-                AnswerAsync(Ready, context, checks, node)
+            .MapGet("/health/ready", (HttpContext context, HealthCheckService checks, NodeMonitor monitor) =>
+                AnswerAsync(Ready, context, checks, monitor)
             )
             .IsOpenToAll();
     }
 
-    private static async Task<IResult> AnswerAsync(string what, HttpContext context, HealthCheckService checks, ClusterNode node)
+    private static async Task<IResult> AnswerAsync(string what, HttpContext context, HealthCheckService checks, NodeMonitor monitor)
     {
         var report = await checks.CheckHealthAsync(c => c.Tags.Contains(what), context.RequestAborted).ConfigureAwait(false);
         var isGood = report.Status == HealthStatusOf.Good;
@@ -56,7 +55,7 @@ internal static class HealthEndpoints
         return Results.Json(
             new HealthStatus(
                 isGood ? what
-                    : node.Repair is not null ? "repairing"
+                    : monitor.View.Repair is not null ? "repairing"
                     : "not_ready",
                 mayKnow && problems.Count > 0 ? string.Join(' ', problems) : null,
                 mayKnow && context.Request.Query.ContainsKey("verbose")

@@ -1,16 +1,22 @@
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Api.Status;
 
 /// <summary>Reads the state of this node's machine. Thread safe.</summary>
-/// <param name="node">Has the disk and the databases.</param>
+/// <param name="local">The databases.</param>
+/// <param name="monitor">Measures the files.</param>
+/// <param name="directory">The tokens, which may expire.</param>
 /// <param name="certificateExpiresAt">Returns when the current certificate expires; null without TLS.</param>
 /// <param name="instruments">The durations of disk syncs.</param>
 internal sealed class MachineMonitor(
-    ClusterNode node,
+    LocalDatabases local,
+    NodeMonitor monitor,
+    TokenDirectory directory,
     Func<DateTimeOffset?> certificateExpiresAt,
     NodeInstruments instruments,
     MachineSettings settings,
@@ -26,28 +32,25 @@ internal sealed class MachineMonitor(
     private (TokenSet? Tokens, DateTimeOffset? At) _expiry;
 
     /// <summary>The current state. Some values can be a few seconds old.</summary>
-    public MachineStatus Current
+    /// <param name="room">The room on the disk now.</param>
+    public MachineStatus Describe(DiskRoom room)
     {
-        get
+        lock (_lock)
         {
-            lock (_lock)
+            if (_last is null || time.GetElapsedTime(_readAt) >= _readInterval)
             {
-                if (_last is null || time.GetElapsedTime(_readAt) >= _readInterval)
-                {
-                    (_last, _readAt) = (Read(), time.GetTimestamp());
-                }
-
-                var room = node.DiskRoom;
-                return _last with
-                {
-                    DiskFreeBytes = room.IsKnown ? Math.Max(0, room.FreeBytes) : null,
-                    DiskReserveBytes = room.ReserveBytes,
-                    IsDiskStalled = room.IsStalled,
-                    Time = time.GetUtcNow(),
-                    LogSyncMs = instruments.LogSyncMs,
-                    TokenExpiresAt = FindTokenExpiry(time.GetUtcNow()),
-                };
+                (_last, _readAt) = (Read(), time.GetTimestamp());
             }
+
+            return _last with
+            {
+                DiskFreeBytes = room.IsKnown ? Math.Max(0, room.FreeBytes) : null,
+                DiskReserveBytes = room.ReserveBytes,
+                IsDiskStalled = room.IsStalled,
+                Time = time.GetUtcNow(),
+                LogSyncMs = instruments.LogSyncMs,
+                TokenExpiresAt = FindTokenExpiry(time.GetUtcNow()),
+            };
         }
     }
 
@@ -60,8 +63,8 @@ internal sealed class MachineMonitor(
             OpenFiles = Try(HostSystem.Current.CountOpenFiles),
             OpenFilesMax = HostSystem.Current.FindOpenFilesMax(),
             CertificateExpiresAt = certificateExpiresAt(),
-            DatabaseBytes = node.DatabaseBytes,
-            LargestWalBytes = node.Storage.LargestWalBytes,
+            DatabaseBytes = local.TotalBytes,
+            LargestWalBytes = monitor.MeasureStorage().LargestWalBytes,
             Settings = settings.Common,
             IsOnNetwork = settings.IsOnNetwork,
             HasBackupKey = settings.HasBackupKey,
@@ -71,7 +74,7 @@ internal sealed class MachineMonitor(
     /// <summary>When the next token expires. There may be thousands, so they are searched only after a change or an expiry.</summary>
     private DateTimeOffset? FindTokenExpiry(DateTimeOffset now)
     {
-        var tokens = node.Tokens;
+        var tokens = directory.Current;
         if (tokens != _expiry.Tokens || _expiry.At <= now)
         {
             var ms = tokens?.All.Where(token => !token.HasExpired(now)).Min(token => token.ExpiresMs);

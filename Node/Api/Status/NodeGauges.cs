@@ -25,22 +25,22 @@ internal sealed class NodeGauges
     private static readonly TimeSpan _pictureAge = TimeSpan.FromMilliseconds(100);
 
     private readonly StatusBuilder _builder;
-    private readonly ClusterNode _node;
+    private readonly NodeMonitor _monitor;
     private readonly Meter _meter;
     private readonly Lock _lock = new();
     private (NodeStatus Status, StorageView Storage)? _picture;
     private long _takenAt;
 
-    public NodeGauges(NodeInstruments instruments, StatusBuilder builder, ClusterNode node, MemoryBudget memory, Gates gates)
+    public NodeGauges(NodeInstruments instruments, StatusBuilder builder, NodeMonitor monitor, MemoryBudget memory, Gates gates)
     {
         _builder = builder;
-        _node = node;
+        _monitor = monitor;
         _meter = instruments.Meter;
         AddIdentity();
         AddRaft();
         AddPeers();
-        AddQueue(node, memory, gates);
-        AddStorage(node);
+        AddQueue(memory, gates);
+        AddStorage();
         AddVerification();
         AddProcess();
     }
@@ -55,7 +55,7 @@ internal sealed class NodeGauges
             {
                 if (_picture is not { } picture || Stopwatch.GetElapsedTime(_takenAt) > _pictureAge)
                 {
-                    _picture = picture = (_builder.Node(), _node.Storage);
+                    _picture = picture = (_builder.Node(), _monitor.MeasureStorage());
                     _takenAt = Stopwatch.GetTimestamp();
                 }
 
@@ -129,7 +129,7 @@ internal sealed class NodeGauges
         );
     }
 
-    private void AddQueue(ClusterNode node, MemoryBudget memory, Gates gates)
+    private void AddQueue(MemoryBudget memory, Gates gates)
     {
         Gauge("distdb.http.requests.active", "Active requests to /query and /databases.", () => gates.Requests.Count);
         Gauge("distdb.http.requests.active.limit", "Maximum number of active requests (--max-requests).", () => gates.Requests.CountMax);
@@ -140,29 +140,31 @@ internal sealed class NodeGauges
             () => memory.BytesMax,
             "By"
         );
-        Gauge("distdb.pending.writes", "Pending writes of this node's clients.", () => node.Queue.PendingWrites);
-        Gauge("distdb.pending.writes.limit", "Maximum number of pending writes (--max-pending).", () => node.Queue.PendingWritesMax);
-        Gauge("distdb.pending.size", "Approximate size of the pending writes.", () => node.Queue.PendingBytes, "By");
+        Gauge("distdb.pending.writes", "Pending writes of this node's clients.", () => _monitor.View.Queue.PendingWrites);
+        Gauge("distdb.pending.writes.limit", "Maximum number of pending writes (--max-pending).", () =>
+            _monitor.View.Queue.PendingWritesMax
+        );
+        Gauge("distdb.pending.size", "Approximate size of the pending writes.", () => _monitor.View.Queue.PendingBytes, "By");
         Gauge(
             "distdb.pending.size.limit",
             "Maximum size of the pending writes (--max-pending-bytes).",
-            () => node.Queue.PendingBytesMax,
+            () => _monitor.View.Queue.PendingBytesMax,
             "By"
         );
-        Gauge("distdb.outbox.waiting", "Offline writes that wait in this node's outbox.", () => node.Offline.Outbox.Totals.WaitingCount);
-        Gauge("distdb.outbox.conflicts", "Offline writes that the cluster has rejected.", () => node.Offline.Outbox.Totals.ConflictCount);
-        Gauge("distdb.outbox.size", "Approximate size of the outbox.", () => node.Offline.Outbox.Totals.Bytes, "By");
-        Gauge("distdb.outbox.size.limit", "Maximum size of the outbox (--max-outbox).", () => node.Offline.Options.OutboxBytesMax, "By");
-        Gauge("distdb.leader.queue.writes", "Writes waiting to be executed by this leader.", () => node.Queue.LeaderWrites);
+        Gauge("distdb.outbox.waiting", "Offline writes that wait in this node's outbox.", () => _monitor.View.Outbox.WaitingCount);
+        Gauge("distdb.outbox.conflicts", "Offline writes that the cluster has rejected.", () => _monitor.View.Outbox.ConflictCount);
+        Gauge("distdb.outbox.size", "Approximate size of the outbox.", () => _monitor.View.Outbox.Bytes, "By");
+        Gauge("distdb.outbox.size.limit", "Maximum size of the outbox (--max-outbox).", () => _monitor.View.OutboxBytesMax, "By");
+        Gauge("distdb.leader.queue.writes", "Writes waiting to be executed by this leader.", () => _monitor.View.Queue.LeaderWrites);
         Gauge(
             "distdb.leader.queue.size",
             "Approximate size of the writes waiting to be executed by this leader.",
-            () => node.Queue.LeaderBytes,
+            () => _monitor.View.Queue.LeaderBytes,
             "By"
         );
     }
 
-    private void AddStorage(ClusterNode node)
+    private void AddStorage()
     {
         _meter.CreateObservableGauge<double>(
             "distdb.backup.age",
@@ -171,7 +173,7 @@ internal sealed class NodeGauges
             "Time since the newest scheduled backup; absent if there is none, or this node does not make backups."
         );
         Gauge("distdb.archive.index", "Index of the last archived log entry; absent if this node has no archive.", () =>
-            node.ArchivedIndex is { } archived ? [new(archived.Value)] : []
+            _monitor.View.ArchivedIndex is { } archived ? [new(archived.Value)] : []
         );
         Gauge("distdb.log.size", "Data size of all log entries.", () => Sample.Storage.LogEntryBytes, "By");
         Gauge("distdb.log.file", "Size of the log files.", () => Sample.Storage.LogFileBytes, "By");
@@ -188,8 +190,13 @@ internal sealed class NodeGauges
             () => Picture.Machine?.DiskFreeBytes is { } free ? [new(free)] : [],
             "By"
         );
-        Gauge("distdb.disk.reserve", "Free space that writes must leave on the node's disk.", () => node.DiskRoom.ReserveBytes, "By");
-        Gauge("distdb.disk.stalled", "1 if log entries wait for room on the node's disk.", () => node.DiskRoom.IsStalled ? 1 : 0);
+        Gauge(
+            "distdb.disk.reserve",
+            "Free space that writes must leave on the node's disk.",
+            () => _monitor.View.DiskRoom.ReserveBytes,
+            "By"
+        );
+        Gauge("distdb.disk.stalled", "1 if log entries wait for room on the node's disk.", () => _monitor.View.DiskRoom.IsStalled ? 1 : 0);
         Gauge("distdb.databases", "Number of databases.", () => Picture.Databases!.Count);
         Gauge("distdb.databases.open", "Number of open databases.", () => Sample.Storage.OpenDatabases);
         Gauge("distdb.sqlite.memory", "Memory used by SQLite, mostly for page caches.", () => SqliteLibrary.MemoryBytes, "By");

@@ -1,6 +1,5 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Replication.Integrity;
-using DistDb.Node.Replication.Monitoring;
 
 namespace DistDb.Node.Api.Status;
 

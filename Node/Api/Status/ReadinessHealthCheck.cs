@@ -1,15 +1,14 @@
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace DistDb.Node.Api.Status;
 
 /// <summary>Checks one condition for this node to serve clients.</summary>
-internal sealed class ReadinessHealthCheck(ClusterNode node, ReadinessAspect aspect) : IHealthCheck
+internal sealed class ReadinessHealthCheck(NodeReadiness readiness, ReadinessAspect aspect) : IHealthCheck
 {
     public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default) =>
-        Task.FromResult(node.ProblemWith(aspect) is { } problem ? HealthCheckResult.Unhealthy(problem) : HealthCheckResult.Healthy());
+        Task.FromResult(readiness.ProblemWith(aspect) is { } problem ? HealthCheckResult.Unhealthy(problem) : HealthCheckResult.Healthy());
 }
 
 /// <summary>Checks that this node knows the cluster's tokens.</summary>

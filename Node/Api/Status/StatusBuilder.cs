@@ -4,71 +4,78 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
-using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Api.Status;
 
 /// <summary>Creates the status of this node and of the cluster.</summary>
-internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, BackupSchedule? backups = null)
+internal sealed class StatusBuilder(
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
+    LocalDatabases local,
+    NodeMonitor monitor,
+    MachineMonitor machine,
+    BackupSchedule? backups = null
+)
 {
     /// <summary>An error can quote a long response of a store, and the status is sent several times a second.</summary>
     private const int ReasonLengthMax = 1000;
 
     private readonly long _started = Stopwatch.GetTimestamp();
-    private readonly CommitTimes _commits = new(node.Time);
+    private readonly CommitTimes _commits = new(timeouts.Time);
 
     /// <param name="listsDatabases">Whether to include the databases, which takes time if there are many.</param>
-    public NodeStatus Node(bool listsDatabases = true) =>
+    public NodeStatus Node(bool listsDatabases = true) => Node(monitor.View, listsDatabases);
+
+    /// <summary>The status for a view that the caller also uses for other values.</summary>
+    public NodeStatus Node(NodeView view, bool listsDatabases) =>
         new()
         {
-            Id = node.Id.Value,
-            Role = RoleOf(node.Id),
-            RaftRole = node.Role switch
+            Id = topology.Self.Value,
+            Role = RoleOf(topology.Self),
+            RaftRole = view.Role switch
             {
                 Role.Leader => "leader",
                 Role.Follower => "follower",
                 _ => "candidate",
             },
-            Address = node.AddressOf(node.Id),
-            Suffrage = Suffrage(node.IsMember ? node.Membership.Find(node.Id) : null),
-            Master = node.Master.Value,
-            Leader = node.Leader?.Value,
-            Upstream = node.Upstream?.Value,
-            Term = node.Term.Value,
-            CommitIndex = node.CommitIndex.Value,
-            AppliedIndex = node.AppliedIndex.Value,
-            FirstLogIndex = node.FirstLogIndex.Value,
-            LastLogIndex = node.LastLogIndex.Value,
-            StalenessMs = (long?)node.Staleness?.TotalMilliseconds,
-            Snapshot = node.SnapshotProgress is { } s ? new(s.Arrived, s.Total) : null,
-            Ready = node.IsReady,
-            Verification = node.Verification is { } v ? VerificationStatus.Of(v) : null,
-            Verifying = node.VerificationProgress,
-            ArchivedIndex = node.ArchivedIndex?.Value,
+            Address = topology.AddressOf(topology.Self),
+            Suffrage = Suffrage(view.IsMember ? topology.Membership.Find(topology.Self) : null),
+            Master = topology.Master.Value,
+            Leader = topology.Leader?.Value,
+            Upstream = view.Upstream?.Value,
+            Term = view.Term.Value,
+            CommitIndex = view.CommitIndex.Value,
+            AppliedIndex = view.AppliedIndex.Value,
+            FirstLogIndex = view.FirstLogIndex.Value,
+            LastLogIndex = view.LastLogIndex.Value,
+            StalenessMs = (long?)view.Staleness?.TotalMilliseconds,
+            Snapshot = view.SnapshotProgress is { } s ? new(s.Arrived, s.Total) : null,
+            Ready = view.IsReady,
+            Verification = view.Verification is { } v ? VerificationStatus.Of(v) : null,
+            Verifying = view.VerificationProgress,
+            ArchivedIndex = view.ArchivedIndex?.Value,
             NewestBackupAt = backups?.NewestAt,
             Backups = backups is { Options: var schedule }
                 ? new(schedule.Target, schedule.Interval.TotalSeconds, schedule.KeptCount, backups.NextAt, Failure(backups.LastFailure))
                 : null,
-            Archive = node.Archive is { } a
+            Archive = view.Archive is { } a
                 ? new(a.Target, a.Interval.TotalSeconds, _commits.SecondsBehind(a.Index.Value), Failure(a.LastFailure))
                 : null,
-            BlockedWrites = node.BlockedWrites is [_, ..] blocked
+            BlockedWrites = view.BlockedWrites is [_, ..] blocked
                 ? [.. blocked.Select(b => new BlockedWritesStatus(b.Database, b.Count, Math.Round(b.Longest.TotalSeconds, 1), b.BlockedBy))]
                 : null,
-            Outbox = node.Offline.Outbox.Totals is { Bytes: > 0 } o
-                ? new(o.WaitingCount, o.ConflictCount, o.Bytes, node.Offline.Options.OutboxBytesMax)
-                : null,
-            Repair = node.Repair is { } r
+            Outbox = view.Outbox is { Bytes: > 0 } o ? new(o.WaitingCount, o.ConflictCount, o.Bytes, view.OutboxBytesMax) : null,
+            Repair = view.Repair is { } r
                 ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder, r.Databases, r.DatabaseCount, r.IsCatchingUp)
                 : null,
-            ClusterId = node.ClusterId == Guid.Empty ? null : node.ClusterId,
-            Peers = [.. node.Peers.Select(Peer)],
-            Databases = listsDatabases ? [.. node.Databases.Select(d => new DatabaseStatus(d, node.BytesOf(d)))] : null,
-            Versions = new(BuildVersion.Current, node.SqliteVersion, Environment.Version.ToString()),
-            Counters = Counters(node.Counters),
+            ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
+            Peers = [.. topology.Peers.Select(peer => Peer(peer, view.CommitIndex))],
+            Databases = listsDatabases ? [.. local.Names.Select(d => new DatabaseStatus(d, local.BytesOf(d)))] : null,
+            Versions = new(BuildVersion.Current, local.SqliteVersion, Environment.Version.ToString()),
+            Counters = Counters(view.Counters),
             UptimeS = Math.Round(Stopwatch.GetElapsedTime(_started).TotalSeconds, 1),
-            Machine = machine.Current,
+            Machine = machine.Describe(view.DiskRoom),
         };
 
     /// <summary>The node's status as JSON.</summary>
@@ -79,17 +86,18 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
     /// <summary>The node's status for its peers, as JSON. Call it regularly, because it also notes when entries are committed.</summary>
     public byte[] WriteReport()
     {
-        _commits.Add(node.CommitIndex.Value);
-        return JsonSerializer.SerializeToUtf8Bytes(Node(listsDatabases: false), NodeStatusJsonContext.Default.NodeStatus);
+        var view = monitor.View;
+        _commits.Add(view.CommitIndex.Value);
+        return JsonSerializer.SerializeToUtf8Bytes(Node(view, listsDatabases: false), NodeStatusJsonContext.Default.NodeStatus);
     }
 
     /// <param name="listsDatabases">Whether to include this node's databases.</param>
     public ClusterStatus Cluster(bool listsDatabases = true) =>
         new(
-            node.Id.Value,
-            node.Master.Value,
-            node.Leader?.Value,
-            [.. node.Membership.Members.Select(m => m.Id == node.Id ? Self(listsDatabases) : Member(m))]
+            topology.Self.Value,
+            topology.Master.Value,
+            topology.Leader?.Value,
+            [.. topology.Membership.Members.Select(m => m.Id == topology.Self ? Self(listsDatabases) : Member(m))]
         );
 
     private static CounterStatus Counters(NodeCounters counters) =>
@@ -131,29 +139,29 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
         return null;
     }
 
-    private string RoleOf(NodeId id) => node.Master == id ? "master" : "node";
+    private string RoleOf(NodeId id) => topology.Master == id ? "master" : "node";
 
     private string Suffrage(Member? member) =>
         member switch
         {
             null => "none",
             { IsVoter: true } => "voter",
-            _ when node.IsReadReplica(member.Id) => "read_replica",
+            _ when topology.IsReadReplica(member.Id) => "read_replica",
             _ => "learner",
         };
 
-    private PeerStatus Peer(NodeId id)
+    private PeerStatus Peer(NodeId id, LogIndex committed)
     {
-        var peer = node.ViewOf(id);
+        var peer = topology.ViewOf(id);
         var applied = AppliedIndexOf(peer);
         return new(
             id.Value,
-            node.AddressOf(id),
+            topology.AddressOf(id),
             RoleOf(id),
-            Suffrage(node.Membership.Find(id)),
+            Suffrage(topology.Membership.Find(id)),
             peer.Link.IsReachable,
             LastContactMs(peer),
-            applied is null ? null : Math.Max(0, node.CommitIndex.Value - applied.Value),
+            applied is null ? null : Math.Max(0, committed.Value - applied.Value),
             peer.Link.IsConnected ? null : peer.Link.Problem,
             applied is null ? null : _commits.SecondsBehind(applied.Value)
         );
@@ -161,10 +169,10 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
 
     private ClusterMemberStatus Self(bool listsDatabases) =>
         new(
-            node.Id.Value,
-            node.AddressOf(node.Id),
-            RoleOf(node.Id),
-            Suffrage(node.Membership.Find(node.Id)),
+            topology.Self.Value,
+            topology.AddressOf(topology.Self),
+            RoleOf(topology.Self),
+            Suffrage(topology.Membership.Find(topology.Self)),
             Reachable: true,
             LastContactMs: 0,
             Node(listsDatabases)
@@ -172,10 +180,10 @@ internal sealed class StatusBuilder(ClusterNode node, MachineMonitor machine, Ba
 
     private ClusterMemberStatus Member(Member member)
     {
-        var peer = node.ViewOf(member.Id);
+        var peer = topology.ViewOf(member.Id);
         return new(
             member.Id.Value,
-            node.AddressOf(member.Id),
+            topology.AddressOf(member.Id),
             RoleOf(member.Id),
             Suffrage(member),
             peer.Link.IsReachable,

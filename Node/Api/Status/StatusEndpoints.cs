@@ -19,11 +19,11 @@ internal static class StatusEndpoints
         routes.MapGet("/cluster/samples", Samples).Needs(TokenRole.Read);
     }
 
-    private static JsonHttpResult<SamplesAnswer> Samples(HttpContext context, ClusterSamples samples, ClusterNode node)
+    private static JsonHttpResult<SamplesAnswer> Samples(HttpContext context, ClusterSamples samples, ClusterTopology topology)
     {
         var (text, afterMs) = (context.Request.Query["after_ms"].ToString(), 0L);
         return text.Length == 0 || long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out afterMs)
-            ? TypedResults.Json(new SamplesAnswer(node.Id.Value, samples.After(afterMs)), ApiJsonContext.Default.SamplesAnswer)
+            ? TypedResults.Json(new SamplesAnswer(topology.Self.Value, samples.After(afterMs)), ApiJsonContext.Default.SamplesAnswer)
             : throw new RequestRejectedException(FailureCode.BadRequest, $"\"after_ms\" must be a sample's time_ms, not \"{text}\".");
     }
 

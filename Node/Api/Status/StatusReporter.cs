@@ -1,4 +1,5 @@
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Api.Status;
 
@@ -6,7 +7,8 @@ namespace DistDb.Node.Api.Status;
 /// Sends this node's status to all peers every 250 ms, so that any node can show the whole cluster and detect unreachable nodes. Also
 /// takes a sample of the cluster every second.
 /// </summary>
-internal sealed class StatusReporter(ClusterNode node, StatusBuilder status, ClusterSamples samples) : BackgroundService
+internal sealed class StatusReporter(RequestTimeouts timeouts, NodeMonitor monitor, StatusBuilder status, ClusterSamples samples)
+    : BackgroundService
 {
     private const int ReportsPerSample = 4;
 
@@ -19,10 +21,10 @@ internal sealed class StatusReporter(ClusterNode node, StatusBuilder status, Clu
         {
             for (var count = 1L; await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false); count++)
             {
-                node.Report(status.WriteReport());
+                monitor.Report(status.WriteReport());
                 if (count % ReportsPerSample == 0)
                 {
-                    samples.Add(status.Cluster(listsDatabases: false), node.Time.GetUtcNow());
+                    samples.Add(status.Cluster(listsDatabases: false), timeouts.Time.GetUtcNow());
                 }
             }
         }

@@ -6,13 +6,13 @@ namespace DistDb.Node.Api.WebConsole;
 /// The origins of web pages that may use this node: the URLs of the cluster's members. So a console continues to work after the node that
 /// it was loaded from has failed.
 /// </summary>
-internal sealed class ClusterOrigins(ClusterNode node)
+internal sealed class ClusterOrigins(ClusterTopology topology)
 {
     /// <summary>The names of the loopback address are equivalent.</summary>
     private static readonly string[] _loopbackHosts = ["localhost", "127.0.0.1", "[::1]"];
 
     /// <summary>The current origins, such as <c>http://127.0.0.1:8081</c>.</summary>
-    public IEnumerable<string> All => node.Membership.Members.SelectMany(m => Of(node.AddressOf(m.Id))).Distinct();
+    public IEnumerable<string> All => topology.Membership.Members.SelectMany(m => Of(topology.AddressOf(m.Id))).Distinct();
 
     /// <summary>Whether a page with this origin may use this node.</summary>
     /// <param name="origin">The browser's <c>Origin</c> header.</param>

@@ -30,15 +30,15 @@ internal static class ConsoleEndpoints
         routes.MapGet("/assets/{name}", Asset).IsOpenToAll();
     }
 
-    private static ContentHttpResult Root(HttpContext context, ClusterNode node)
+    private static ContentHttpResult Root(HttpContext context, ClusterTopology topology)
     {
         context.Response.Headers.Vary = HeaderNames.Accept;
         if (!context.Request.GetTypedHeaders().Accept.Any(a => a.MediaType.Equals("text/html", StringComparison.OrdinalIgnoreCase)))
         {
-            return Hello(context, node);
+            return Hello(context, topology);
         }
 
-        return ConsoleFiles.Index is { } index ? Page(context, index) : Hello(context, node);
+        return ConsoleFiles.Index is { } index ? Page(context, index) : Hello(context, topology);
     }
 
     private static ContentHttpResult Page(HttpContext context, string index)
@@ -94,7 +94,7 @@ internal static class ConsoleEndpoints
     }
 
     /// <summary>The response for curl, and for builds without the console.</summary>
-    private static ContentHttpResult Hello(HttpContext context, ClusterNode node) =>
+    private static ContentHttpResult Hello(HttpContext context, ClusterTopology topology) =>
         TypedResults.Text(
             $$"""
         This is DistDb.
@@ -111,7 +111,7 @@ internal static class ConsoleEndpoints
             : "Browsers get the web console at this address.")}}
         {{(context.Features.Get<ClientAccess>() is null
             ? "This cluster requires a token: send the header \"Authorization: Bearer <token>\"."
-            : $"This is node {node.Id}. Master (schema changes): node {node.Master} at {node.AddressOf(node.Master)}")}}
+            : $"This is node {topology.Self}. Master (schema changes): node {topology.Master} at {topology.AddressOf(topology.Master)}")}}
 
         """
         );

@@ -43,9 +43,7 @@ internal sealed class ReplayVoteTally
     public string Describe()
     {
         List<string> parts = [];
-        foreach (
-            var group in _members.Voters.GroupBy(v => _votes.TryGetValue(v, out var its) ? its : (ulong?)null).OrderBy(g => g.First())
-        )
+        foreach (var group in _members.Voters.GroupBy(v => _votes.TryGetValue(v, out var its) ? its : (ulong?)null).OrderBy(g => g.First()))
         {
             NodeId[] nodes = [.. group];
             var (has, names) = (nodes.Length == 1 ? "has" : "have", RepairCoordinator.Names(nodes));

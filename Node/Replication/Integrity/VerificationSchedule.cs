@@ -225,7 +225,8 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         else if (result.FirstIndex > _neededAfter)
         {
             // If all nodes took part and had no majority, they would have none again.
-            _isNeeded = health == ComparisonVerdict.Silent || !result.Repairs || result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent);
+            _isNeeded =
+                health == ComparisonVerdict.Silent || !result.Repairs || result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent);
             (_neededAfter, _askAtMs, _backoffMs) = (null, nowMs + _backoffMs, Math.Min(2 * _backoffMs, BackoffMaxMs));
         }
     }

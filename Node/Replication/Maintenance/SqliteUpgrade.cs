@@ -1,16 +1,11 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
-using DistDb.Node.Platform;
-using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Writes;
-using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Maintenance;
 
@@ -19,17 +14,14 @@ namespace DistDb.Node.Replication.Maintenance;
 /// uses (docs/adr/0024).
 /// </summary>
 internal sealed partial class SqliteUpgrade(
-    NodeId self,
-    NodeFolder folder,
     IReadOnlyList<SqliteLibrary> libraries,
     DatabaseSet databases,
-    ContentPinner pinner,
+    SqliteTrial trial,
     RaftLoop raft,
     WriteService writer,
     HealthMonitor health,
     MemberDirectory directory,
-    IPeerTransport transport,
-    NodeRuntime runtime,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -60,14 +52,14 @@ internal sealed partial class SqliteUpgrade(
             || !isReady
             || !health.IsTrusted(null)
             || !_change.IsCompleted
-            || runtime.Time.GetTickMs() - _triedAtMs < TriedAgainMs
-            || !directory.Membership.Members.All(m => m.Id == self || HasSqlite(m.Id, newest))
+            || time.GetTickMs() - _triedAtMs < TriedAgainMs
+            || !directory.AllPeersHaveSqlite(newest.Fingerprint)
         )
         {
             return;
         }
 
-        _triedAtMs = runtime.Time.GetTickMs();
+        _triedAtMs = time.GetTickMs();
         _change = ChangeAsync(newest).LogFailureAsync(logger, "Changing the version of SQLite");
     }
 
@@ -79,16 +71,12 @@ internal sealed partial class SqliteUpgrade(
         report.Warnings.ForEach(warning => LogWarning(library.Version, warning));
     }
 
-    private bool HasSqlite(NodeId peer, SqliteLibrary library) =>
-        transport.StateOf(peer).IsConnected && transport.IdentityOf(peer)?.SqliteLibraries.Contains(library.Fingerprint) == true;
-
     /// <summary>Tests the change on copies of databases that it may break, and then proposes it.</summary>
     private async Task ChangeAsync(SqliteLibrary library)
     {
-        var copies = Path.Combine(folder.TransferPath, runtime.NewGuid().ToString("n"));
         try
         {
-            var violations = await runtime.Run(() => FindViolationsAsync(library, copies));
+            var violations = await trial.FindViolationsAsync(library);
             if (violations.Count > 0)
             {
                 LogSqliteViolations(databases.Library.Version, library.Version, string.Join(' ', violations));
@@ -104,29 +92,6 @@ internal sealed partial class SqliteUpgrade(
         catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException or IOException or UnauthorizedAccessException)
         {
             LogSqliteNotChanged(databases.Library.Version, library.Version, e.Message);
-        }
-    }
-
-    private async Task<List<string>> FindViolationsAsync(SqliteLibrary library, string copies)
-    {
-        Directory.CreateDirectory(copies);
-        try
-        {
-            RecomputeReport report = new();
-            foreach (var name in databases.Names)
-            {
-                using var content = await pinner.PinAsync(name, LogIndex.Zero, CancellationToken.None);
-                if (content is { Names.Count: 1 })
-                {
-                    report.Add(name, content.Open(name).RecomputeCopy(library, databases.Extensions, DatabaseFile.PathIn(copies, name)));
-                }
-            }
-
-            return report.Violations;
-        }
-        finally
-        {
-            FileRemoval.DeleteFolder(copies);
         }
     }
 

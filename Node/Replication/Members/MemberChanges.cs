@@ -41,28 +41,16 @@ internal sealed partial class MemberChanges(
     /// <summary>Whether this node knows that its removal is committed.</summary>
     public bool WasRemoved => _expelled.Task.IsCompleted;
 
-    /// <summary>Makes a change. Returns null when it is committed, otherwise the reason for the failure.</summary>
-    public async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
-    {
-        using var timeout = runtime.Time.DeadlineAfter(requestTimeout).CancelAfter(cancellationToken, availability.Stopped);
-        try
-        {
-            return await manager.ChangeAsync(change, caller, timeout.Token);
-        }
-        catch (OperationCanceledException) when (WasRemoved && change == new RemoveChange(self))
-        {
-            // The removal has stopped this node.
-            return null;
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return new(
-                FailureCode.OutcomeUnknown,
-                $"The change was not confirmed in time: {availability.DescribeQuorum()} It may still take effect; "
-                    + "send the request again, this is safe."
-            );
-        }
-    }
+    /// <summary>Removes a member permanently. Returns null when that is committed, otherwise the reason for the failure.</summary>
+    /// <param name="cancellationToken">Cancels the wait, not the change.</param>
+    public Task<Failure?> RemoveAsync(NodeId node, Caller caller, CancellationToken cancellationToken) =>
+        ChangeAsync(new RemoveChange(node), caller, cancellationToken);
+
+    /// <summary>Changes the address of a member. Returns null when that is committed, otherwise the reason for the failure.</summary>
+    /// <param name="address">Its base URL without a trailing slash.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the change.</param>
+    public Task<Failure?> MoveAsync(NodeId node, string address, Caller caller, CancellationToken cancellationToken) =>
+        ChangeAsync(new AddressChange(node, address), caller, cancellationToken);
 
     /// <summary>Removes this node during its stop. Returns null when that is committed, otherwise the reason for the failure.</summary>
     /// <exception cref="OperationCanceledException">Cancelled; the node may still be removed.</exception>
@@ -141,6 +129,28 @@ internal sealed partial class MemberChanges(
                 + "Copy its databases if you need data that only they contain, "
                 + "then start it once with --rebuild, which moves the files aside and copies all data from the other nodes."
         );
+
+    private async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
+    {
+        using var timeout = runtime.Time.DeadlineAfter(requestTimeout).CancelAfter(cancellationToken, availability.Stopped);
+        try
+        {
+            return await manager.ChangeAsync(change, caller, timeout.Token);
+        }
+        catch (OperationCanceledException) when (WasRemoved && change == new RemoveChange(self))
+        {
+            // The removal has stopped this node.
+            return null;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return new(
+                FailureCode.OutcomeUnknown,
+                $"The change was not confirmed in time: {availability.DescribeQuorum()} It may still take effect; "
+                    + "send the request again, this is safe."
+            );
+        }
+    }
 
     private void WatchFormation()
     {

@@ -22,6 +22,9 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
     // The addresses recorded before this process started; for members added later, their first recorded address.
     private Membership _before = known;
 
+    /// <summary>This node.</summary>
+    public NodeId Self => self;
+
     public Membership Membership => _membership;
 
     /// <summary>All other members.</summary>
@@ -40,6 +43,12 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
                     + "Nothing was done; upgrade, start or remove that node."
             )
             : null;
+
+    /// <summary>Whether all peers are connected, and have the SQLite library with a fingerprint.</summary>
+    public bool AllPeersHaveSqlite(string fingerprint) =>
+        _peers.All(peer =>
+            transport.StateOf(peer).IsConnected && transport.IdentityOf(peer)?.SqliteLibraries.Contains(fingerprint) == true
+        );
 
     /// <summary>Updates the membership, or marks it as committed.</summary>
     /// <param name="membership">The newest configuration in the log.</param>

@@ -9,7 +9,8 @@ namespace DistDb.Node.Replication.Reads;
 /// Collects answered queries for the query history and writes them in batches. If the cluster cannot keep up, some are lost, and the loss
 /// is logged. Queries never wait for this. Thread safe.
 /// </summary>
-internal sealed partial class ReadRecorder(WriteService writer, TimeProvider time, ILogger logger)
+/// <param name="isOn">See <see cref="WriteOptions.RecordsReads"/>.</param>
+internal sealed partial class ReadRecorder(bool isOn, WriteService writer, TimeProvider time, ILogger logger)
 {
     /// <summary>Maximum number of collected queries: a few megabytes, or about a second on a busy node.</summary>
     private const int HeldMax = 20_000;
@@ -21,8 +22,19 @@ internal sealed partial class ReadRecorder(WriteService writer, TimeProvider tim
     private Task _sending = Task.CompletedTask;
     private int _lostCount;
 
+    /// <summary>
+    /// Records an answered query if this node is configured to. Queries of the history itself are not recorded, or a client that polls it
+    /// would fill it.
+    /// </summary>
+    /// <param name="client">The client's IP address.</param>
+    /// <param name="token">The name of the client's token, or null.</param>
     public void Add(string client, string? token, string database, string sql)
     {
+        if (!isOn || database == DatabaseName.HistoryQuery.Value)
+        {
+            return;
+        }
+
         // The history truncates longer statements.
         var kept = sql.Length > QueryHistory.QueryLengthMax ? sql[..QueryHistory.QueryLengthMax] : sql;
         var read = new RecordedRead(time.GetUtcNow().ToUnixTimeMilliseconds(), client, token, database, kept);

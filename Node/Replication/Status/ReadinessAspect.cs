@@ -1,6 +1,6 @@
 namespace DistDb.Node.Replication.Status;
 
-/// <summary>A condition for a node to be ready; see <see cref="ClusterNode.ProblemWith"/>.</summary>
+/// <summary>A condition for a node to be ready; see <see cref="NodeReadiness.ProblemWith"/>.</summary>
 internal enum ReadinessAspect
 {
     /// <summary>A leader is known, and accepts writes.</summary>

@@ -27,6 +27,7 @@ internal sealed class Transaction : IDisposable
     private const int SavepointBytes = 32;
 
     private readonly TransactionRegistry _owner;
+    private readonly TransactionHost _host;
     private readonly LeaderConnection _leaderCalls;
     private readonly TransactionOptions _options;
     private readonly Guid _id;
@@ -59,9 +60,9 @@ internal sealed class Transaction : IDisposable
     private readonly long _begunAt;
     private volatile Progress _progress;
 
-    internal Transaction(TransactionRegistry owner, LeaderConnection leaderCalls, TransactionOptions options, Guid id)
+    internal Transaction(TransactionRegistry owner, TransactionHost host, LeaderConnection leaderCalls, TransactionOptions options, Guid id)
     {
-        (_owner, _id) = (owner, id);
+        (_owner, _host, _id) = (owner, host, id);
         _leaderCalls = leaderCalls;
         _options = options;
         _asOf = options.AsOf;
@@ -129,12 +130,12 @@ internal sealed class Transaction : IDisposable
             return outcome.Failure;
         }
 
-        if (_options.IsStrong || _options.MinIndex > _owner.AppliedOf(_options.Database))
+        if (_options.IsStrong || _options.MinIndex > _host.AppliedOf(_options.Database))
         {
             Enter(ActivityItem.Running, "BEGIN");
             var consistency = new ReadConsistency(_options.IsStrong, _options.MinIndex);
             var behind = await EndIfThrownAsync(
-                _owner.Barrier.WaitAsync(_options.Database, consistency, deadline, cancellationToken).AsTask()
+                _host.Barrier.WaitAsync(_options.Database, consistency, deadline, cancellationToken).AsTask()
             );
             Enter(ActivityItem.Idle, "BEGIN");
             if (behind is not null)
@@ -143,13 +144,13 @@ internal sealed class Transaction : IDisposable
             }
         }
 
-        if (_owner.Authority.CheckMove(_options.Database) is { } moved)
+        if (_host.Authority.CheckMove(_options.Database) is { } moved)
         {
             return Lose(moved);
         }
 
         // Only after the wait, because the database may have been created a moment ago.
-        if (!_owner.Has(_options.Database))
+        if (!_host.Has(_options.Database))
         {
             return Lose(DatabaseSet.NoSuchDatabase(_options.Database));
         }
@@ -183,10 +184,10 @@ internal sealed class Transaction : IDisposable
         var started = Enter(ActivityItem.Running, shown);
         var outcome = await EndIfThrownAsync(ExecuteAsync(statement, limit, memory, cancellationToken));
         var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, IsOver ? "" : shown));
-        _database ??= outcome.Failure is null ? _owner.Authority.IdOf(_options.Database) : null;
+        _database ??= outcome.Failure is null ? _host.Authority.IdOf(_options.Database) : null;
         if (_database is { } database)
         {
-            _owner.Statistics.Add(
+            _host.Statistics.Add(
                 database,
                 statement.Sql,
                 StatementCall.Of(time, outcome.Result is { } result ? [result] : [], outcome.Failure)
@@ -276,13 +277,13 @@ internal sealed class Transaction : IDisposable
     }
 
     /// <summary>Ties the transaction to the database that has its name now.</summary>
-    private void Bind() => _asOf ??= _owner.Authority.CreationOf(_options.Database);
+    private void Bind() => _asOf ??= _host.Authority.CreationOf(_options.Database);
 
     /// <summary>Ends the transaction if its token or its database has ended. Returns the reason, or null.</summary>
     private Failure? Authorize()
     {
-        _database ??= _owner.Authority.IdOf(_options.Database);
-        return _owner.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(RolledBack(refusal)) : null;
+        _database ??= _host.Authority.IdOf(_options.Database);
+        return _host.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(RolledBack(refusal)) : null;
     }
 
     /// <summary>Whether the current time counts towards its age. Statements on the leader, and long ones, have their own limits.</summary>
@@ -416,7 +417,7 @@ internal sealed class Transaction : IDisposable
         var described = await (
             _reading is { } reading
                 ? ReadAsync(reading, statement, describes: true, memory, deadline, cancellationToken)
-                : _owner.Reads.DescribeAsync(_options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
+                : _host.Reads.DescribeAsync(_options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
         );
         return Authorize() is { } ended ? new ReadOutcome.Failed(ended) : described;
     }
@@ -445,7 +446,7 @@ internal sealed class Transaction : IDisposable
         if (_leader is null)
         {
             Dispose();
-            return new WriteResult.Done(_owner.AppliedOf(_options.Database), []);
+            return new WriteResult.Done(_host.AppliedOf(_options.Database), []);
         }
 
         var commit = new WriteCommand
@@ -459,7 +460,7 @@ internal sealed class Transaction : IDisposable
 
         // The leader compares the results, executes the statements again, and also records their changes.
         limit += _options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
-        var result = await _owner.CommitAsync(commit, limit, cancellationToken);
+        var result = await _host.CommitAsync(commit, limit, cancellationToken);
         switch (result)
         {
             case WriteResult.NotDone { Failure.Code: FailureCode.Constraint }:
@@ -586,7 +587,15 @@ internal sealed class Transaction : IDisposable
         var started = _owner.Time.GetTimestamp();
         try
         {
-            return await _owner.Reads.ReadAsync(reading.Snapshot, reading.Lease, statement, describes, memory, deadline, cancellationToken);
+            return await _host.Snapshots.ReadAsync(
+                reading.Snapshot,
+                reading.Lease,
+                statement,
+                describes,
+                memory,
+                deadline,
+                cancellationToken
+            );
         }
         finally
         {
@@ -597,7 +606,7 @@ internal sealed class Transaction : IDisposable
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         Bind();
-        var (snapshot, lease, refusal) = await _owner.Reads.OpenSnapshotAsync(
+        var (snapshot, lease, refusal) = await _host.Snapshots.OpenSnapshotAsync(
             _options.Database,
             _memory.Share,
             deadline,
@@ -661,7 +670,7 @@ internal sealed class Transaction : IDisposable
 
                     if (await _leaderCalls.LeaderAsync(deadline, cancellationToken) is not { } leader)
                     {
-                        return Over(_owner.NoLeader());
+                        return Over(_host.NoLeader());
                     }
 
                     _leader = leader;

@@ -4,8 +4,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Monitoring;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Transactions;
 
@@ -13,15 +11,8 @@ namespace DistDb.Node.Replication.Transactions;
 internal sealed class TransactionRegistry(
     NodeId self,
     TransactionLimits limits,
-    DatabaseSet databases,
+    TransactionHost host,
     LeaderConnection leaderCalls,
-    ReadService reads,
-    ReadBarrier barrier,
-    WriteService writer,
-    ReplicaPosition position,
-    Authority authority,
-    NodeAvailability availability,
-    StatementStatistics statistics,
     NodeRuntime runtime
 )
 {
@@ -34,29 +25,11 @@ internal sealed class TransactionRegistry(
     /// <summary>The clock.</summary>
     public TimeProvider Time => runtime.Time;
 
-    /// <summary>Serves transactions that have not written yet.</summary>
-    public ReadService Reads => reads;
-
-    /// <inheritdoc cref="ReadBarrier"/>
-    public ReadBarrier Barrier => barrier;
-
-    /// <inheritdoc cref="StatementStatistics"/>
-    public StatementStatistics Statistics => statistics;
-
-    /// <inheritdoc cref="Writes.Authority"/>
-    public Authority Authority => authority;
-
     /// <summary>The open transactions.</summary>
     public IEnumerable<ActivityItem> List() => _transactions.Values.Select(t => t.Describe(self));
 
     /// <summary>Rolls a transaction back. False if it has ended, or is being committed.</summary>
     public bool Cancel(string id) => _transactions.Values.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryCancel() == true;
-
-    /// <inheritdoc cref="ReplicaPosition.AppliedOf"/>
-    public LogIndex AppliedOf(string database) => position.AppliedOf(database);
-
-    /// <summary>Whether this node has a database.</summary>
-    public bool Has(string database) => databases.Names.Contains(database);
 
     /// <summary>
     /// Creates a transaction, which uses nothing until it begins. The caller must dispose it.
@@ -64,7 +37,7 @@ internal sealed class TransactionRegistry(
     /// <returns>Null and the reason if this node accepts no more transactions.</returns>
     public Transaction? Open(TransactionOptions transaction, out Failure? failure)
     {
-        failure = availability.Refusal(transaction.Database)
+        failure = host.Refusal(transaction.Database)
             ?? (
                 !_limit.TryTake(transaction.Token?.Share)
                     ? new(
@@ -79,14 +52,10 @@ internal sealed class TransactionRegistry(
             return null;
         }
 
-        var opened = new Transaction(this, leaderCalls, transaction, runtime.NewGuid());
+        var opened = new Transaction(this, host, leaderCalls, transaction, runtime.NewGuid());
         _transactions.TryAdd(opened.Id, opened);
         return opened;
     }
-
-    /// <summary>Replicates the writes of a transaction.</summary>
-    public Task<WriteResult> CommitAsync(WriteCommand commit, TimeSpan timeout, CancellationToken cancellationToken) =>
-        writer.WriteAsync(commit, timeout, memory: null, cancellationToken);
 
     /// <summary>Removes a transaction that has ended.</summary>
     public void Forget(Transaction transaction)
@@ -97,21 +66,12 @@ internal sealed class TransactionRegistry(
         }
     }
 
-    /// <summary>The error for a transaction that could not begin, because there is no leader.</summary>
-    public Failure NoLeader() =>
-        availability.IsStopping
-            ? NodeAvailability.Stopping
-            : new(
-                FailureCode.NoQuorum,
-                $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up; reads still work."
-            );
-
     /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
         foreach (var (_, transaction) in _transactions)
         {
-            if (authority.Check(transaction.Options.Caller) is { } refusal)
+            if (host.Authority.Check(transaction.Options.Caller) is { } refusal)
             {
                 transaction.Lose(Transaction.RolledBack(refusal));
             }

@@ -23,7 +23,7 @@ internal sealed class DatabaseMoves(
     ReadBarrier barrier,
     WriteService writer,
     TransactionRegistry transactions,
-    DatabaseTransfers transfers,
+    DatabaseLoader loader,
     NodeRuntime runtime
 )
 {
@@ -136,7 +136,7 @@ internal sealed class DatabaseMoves(
             return ([], refusal);
         }
 
-        var result = await transfers.LoadArrivalAsync(path, name, file.Backup.ForeignKeys, file.Arrival, caller, cancellationToken);
+        var result = await loader.LoadArrivalAsync(path, name, file.Backup.ForeignKeys, file.Arrival, caller, cancellationToken);
         return result is WriteResult.Done { Index: var index }
             ? (
                 [.. file.Arrival.Tokens.Select(token => StoredToken.IdOf(token.Creation.Hash.Span))],

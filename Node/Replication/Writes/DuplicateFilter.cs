@@ -3,8 +3,8 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Remembers the writes that a leader received in its term, so that it executes each once and answers repeated attempts like the first. Each
-/// node reports up to which write it needs no more answers, so this contains only writes in progress. Not thread safe.
+/// Remembers the writes that a leader received in its term, so that it executes each once and answers repeated attempts like the first.
+/// Each node reports up to which write it needs no more answers, so this contains only writes in progress. Not thread safe.
 /// </summary>
 internal sealed class DuplicateFilter
 {

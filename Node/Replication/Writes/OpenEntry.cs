@@ -75,8 +75,8 @@ internal sealed class OpenEntry(
     public bool IsRefused { get; private set; }
 
     /// <summary>
-    /// After a rollback, the leader's writes that can be executed again at once, because they are certainly not in the log. A detached write
-    /// must wait for the log's decision even so, or it could follow a later write of this entry.
+    /// After a rollback, the leader's writes that can be executed again at once, because they are certainly not in the log. A detached
+    /// write must wait for the log's decision even so, or it could follow a later write of this entry.
     /// </summary>
     public IEnumerable<QueuedWrite> Unsent =>
         Batch is null ? []

@@ -21,8 +21,8 @@ namespace DistDb.Node.Replication.Writes;
 /// has applied its entries before that one. Terms never decrease along the log, so this node has seen every entry of the earlier term that
 /// could contain the write: it was in none of them.</item>
 /// </list>
-/// <para>No write overtakes a detached one, whose client has not waited: each attempt names the last detached write to its database, and the
-/// leader accepts the attempt only after that write.</para>
+/// <para>No write overtakes a detached one, whose client has not waited: each attempt names the last detached write to its database, and
+/// the leader accepts the attempt only after that write.</para>
 /// </summary>
 internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, NodeRuntime runtime)
 {
@@ -362,8 +362,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private bool IsSlow(Pending pending) => _backlogs.GetValueOrDefault(pending.Command.Lane).IsSlow;
 
     /// <summary>
-    /// Ends the wait for some writes. They are removed under the same lock that creates attempts, so no attempt of a write reported as not done
-    /// can be sent to a new leader.
+    /// Ends the wait for some writes. They are removed under the same lock that creates attempts, so no attempt of a write reported as not
+    /// done can be sent to a new leader.
     /// </summary>
     private void Expire(Func<Pending, bool, bool> isDue, Func<Failure> notDone)
     {

@@ -2,9 +2,6 @@ using System.Diagnostics;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
-using DistDb.Node.Raft;
-using DistDb.Node.Replication.Consensus;
-using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Telemetry;
 
@@ -12,18 +9,14 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>Replicates the writes of this node's clients, and operations. Thread safe.</summary>
 internal sealed class WriteService(
-    NodeId self,
-    TimeSpan requestTimeout,
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
     long resultBytesMax,
     PendingWrites pending,
-    RaftLoop raft,
-    WriteWorkers writes,
     ReadBarrier barrier,
     ReplicaPosition position,
     NodeAvailability availability,
-    TimeProvider time,
-    RequestMeter meter,
-    StatementStatistics statistics,
+    WriteRecorder recorder,
     ILogger logger
 )
 {
@@ -45,7 +38,14 @@ internal sealed class WriteService(
         CancellationToken cancellationToken
     ) =>
         // Without its client, a long write is not begun again after a change of the leader. So an operator can end it.
-        ReplicateAsync(write, timeout, memory, isDetached: false, timeout > requestTimeout ? cancellationToken : default, cancellationToken);
+        ReplicateAsync(
+            write,
+            timeout,
+            memory,
+            isDetached: false,
+            timeout > timeouts.Default ? cancellationToken : default,
+            cancellationToken
+        );
 
     /// <summary>Like <see cref="WriteAsync"/>, but always returns what is known about the write.</summary>
     /// <param name="abandoned">Ends the wait early, so that the write is not sent to another leader.</param>
@@ -79,19 +79,20 @@ internal sealed class WriteService(
         CancellationToken cancellationToken
     )
     {
-        var (started, deadline) = (time.GetTimestamp(), time.DeadlineAfter(timeout));
+        var (started, deadline) = (timeouts.Time.GetTimestamp(), timeouts.Time.DeadlineAfter(timeout));
 
         // A detached write must not wait, or later ones could overtake it.
         if (
-            (isDetached ? availability.Refusal(write.Lane) : await barrier.AdmitAsync(write.Lane, deadline, cancellationToken)) is { } refusal
+            (isDetached ? availability.Refusal(write.Lane) : await barrier.AdmitAsync(write.Lane, deadline, cancellationToken)) is
+            { } refusal
         )
         {
             return new WriteResult.NotDone(refusal);
         }
 
-        var known = writes.Authority.IdOf(write.Database);
-        using var span = raft.Leadership.Leader == self ? null : NodeTracing.Start("forward", ActivityKind.Client);
-        span?.SetTag("distdb.leader", raft.Leadership.Leader?.Value);
+        var known = recorder.DatabaseOf(write);
+        using var span = topology.Leader == topology.Self ? null : NodeTracing.Start("forward", ActivityKind.Client);
+        span?.SetTag("distdb.leader", topology.Leader?.Value);
         var result = await (
             memory is null
                 ? pending.SubmitAsync(write, deadline, resultBytesMax, isDetached, abandoned).WaitAsync(cancellationToken)
@@ -117,7 +118,7 @@ internal sealed class WriteService(
             }
         }
 
-        if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && writes.Applied.Rules.Master == self)
+        if (result is WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } && topology.Master == topology.Self)
         {
             // This node may have missed a change of the master. It must catch up before it names the master.
             await barrier.CatchUpAsync(DatabaseName.Cluster, deadline, cancellationToken);
@@ -130,27 +131,7 @@ internal sealed class WriteService(
             result = new WriteResult.NotDone(full with { Detail = $"{full.Detail} {Advice}" });
         }
 
-        if (result is WriteResult.Done)
-        {
-            meter.CountWrite(started);
-        }
-
-        // This node may have learned of the database only during the write.
-        known ??= result is WriteResult.Done ? writes.Authority.IdOf(write.Database) : null;
-        if (write is { Client: not null, Operation: null } && known is { } database)
-        {
-            var (results, failure) = ((result as WriteResult.Done)?.Results ?? [], (result as WriteResult.NotDone)?.Failure);
-            if (write.Interactive is null)
-            {
-                statistics.Add(database, write.Statements, StatementCall.Of(time.GetElapsedTime(started), results, failure));
-            }
-            else
-            {
-                // The rows of its statements were counted when the client sent them.
-                statistics.Add(database, "COMMIT", StatementCall.Of(time.GetElapsedTime(started), [], failure));
-            }
-        }
-
+        recorder.Add(write, known, result, started);
         return result;
     }
 
@@ -160,7 +141,7 @@ internal sealed class WriteService(
         await pending
             .SubmitAsync(
                 new WriteCommand { Operation = operation, Caller = caller },
-                time.DeadlineAfter(requestTimeout),
+                timeouts.NewDeadline(),
                 abandoned: CancellationToken.None
             )
             .WaitAsync(cancellationToken);

@@ -22,7 +22,7 @@ internal sealed record Backup(string Database, long Index, string FilePath)
         var process = await cluster.DrawProcessAsync();
         var result = await TransferAsync(cluster, process, async (node, folder) =>
         {
-            var (made, failure) = await node.Transfers.BackUpAsync(cluster.Random.Pick(database, null), isStrong: true, folder, default);
+            var (made, failure) = await node.Backups.BackUpAsync(cluster.Random.Pick(database, null), isStrong: true, folder, default);
             if (failure is not null)
             {
                 return new WriteResult.NotDone(failure);
@@ -42,22 +42,14 @@ internal sealed record Backup(string Database, long Index, string FilePath)
     /// <returns>Null if that node was killed.</returns>
     public async Task<WriteResult?> RestoreAsync(RandomCluster cluster)
     {
-        var process = await cluster.DrawProcessAsync(machine => machine.Node!.Master == machine.Node.Id);
+        var process = await cluster.DrawProcessAsync(machine => machine.Node!.Topology.Master == machine.Node.Id);
         var result = await TransferAsync(cluster, process, async (node, folder) =>
         {
             var path = DatabaseFile.PathIn(folder, Database);
             File.Copy(FilePath, path);
-            return ImportedFile.Prepare(path, foreignKeys: true, node.Extensions, [], default) is { } refusal
+            return ImportedFile.Prepare(path, foreignKeys: true, node.Databases.Extensions, [], default) is { } refusal
                 ? new WriteResult.NotDone(refusal)
-                : await node.Transfers.LoadAsync(
-                    path,
-                    Database,
-                    replaces: true,
-                    foreignKeys: true,
-                    RandomCluster.Client,
-                    asOf: null,
-                    default
-                );
+                : await node.Loader.LoadAsync(path, Database, replaces: true, foreignKeys: true, RandomCluster.Client, asOf: null, default);
         });
 
         // Another node may have become the master.
@@ -79,7 +71,7 @@ internal sealed record Backup(string Database, long Index, string FilePath)
     ) =>
         process.RequestAsync(async node =>
         {
-            var folder = Directory.CreateDirectory(Path.Combine(node.Transfers.Folder, $"{cluster.NextNumber()}"));
+            var folder = Directory.CreateDirectory(Path.Combine(node.TransferFolder.Path, $"{cluster.NextNumber()}"));
             try
             {
                 return await transfer(node, folder.FullName);

@@ -66,8 +66,8 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
 
         async Task<WriteResult?> CopyAsync()
         {
-            var process = await Cluster.DrawProcessAsync(machine => machine.Node!.Master == machine.Node.Id);
-            var result = await process.RequestAsync(node => node.Transfers.CopyAsync(copy, command, node.RequestTimeout, default));
+            var process = await Cluster.DrawProcessAsync(machine => machine.Node!.Topology.Master == machine.Node.Id);
+            var result = await process.RequestAsync(node => node.Templates.CopyAsync(copy, command, node.Timeouts.Default, default));
             Cluster.Count($"copy: {OutcomeOf(result)}");
 
             // Another node may have become the master.

@@ -132,7 +132,7 @@ internal sealed class LedgerWorkload : Workload
         var takesName = Random.Next(6) == 0;
         write = takesName ? RandomCluster.Write(_database, $"INSERT INTO names VALUES ({(int)Cluster.Loop.Now.TotalSeconds / 3})") : write;
         write = write with { IdempotencyKey = Random.Next(2) == 0 ? $"offline-{number}" : null };
-        var isSetUp = Cluster.Machines[process.Id].Node is { } known && known.AppliedIndex >= Cluster.SetUpAt;
+        var isSetUp = Cluster.Machines[process.Id].Node is { } known && known.Monitor.View.AppliedIndex >= Cluster.SetUpAt;
         var result = await process.RequestAsync(node => node.Offline.Writer.WriteAsync(write, Cluster.RequestTimeout, memory: null));
 
         // A node that is still catching up may lack the database or its tables.
@@ -199,9 +199,10 @@ internal sealed class LedgerWorkload : Workload
     {
         var position = _position ??= new(Cluster.SetUpAt.Value);
         var result = await (await Cluster.DrawProcessAsync()).RequestAsync(async node =>
-            await node.Reads.FindBeyondLogAsync(position, default) is { } beyond ? throw new FindingException(beyond.Failure.Detail)
-            : node.AppliedIndex.Value < Math.Max(until, position.Index) ? new ChangesResult.NotDone(new(FailureCode.NotReady, ""))
-            : await node.Reads.ReadChangesAsync(_database, position, default)
+            await node.Changes.FindBeyondLogAsync(position, default) is { } beyond ? throw new FindingException(beyond.Failure.Detail)
+            : node.Monitor.View.AppliedIndex.Value < Math.Max(until, position.Index)
+                ? new ChangesResult.NotDone(new(FailureCode.NotReady, ""))
+            : await node.Changes.ReadChangesAsync(_database, position, default)
         );
         if (result is ChangesResult.Gone { Oldest: var oldest })
         {

@@ -127,7 +127,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
             IsStrong = IsLikeSqlite(mode, plan),
             LocksAtFirstWrite = IsLikeSqlite(mode, plan) && mode == TransactionMode.Deferred,
         };
-        using var transaction = node.OpenTransaction(options, out var refusal);
+        using var transaction = node.Transactions.Open(options, out var refusal);
         if ((refusal ?? await transaction!.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default)) is { } failure)
         {
             return new WriteResult.NotDone(failure);

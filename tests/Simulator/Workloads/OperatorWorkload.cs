@@ -1,5 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Status;
 
@@ -21,19 +20,19 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
         var activity = node.Activity.List();
         object?[] status =
         [
-            node.Counters,
-            node.Queue,
-            node.Storage,
-            node.Staleness,
-            node.Archive,
-            node.Repair,
-            node.SnapshotProgress,
-            node.VerificationProgress,
-            node.BlockedWrites,
-            node.DatabaseBytes,
+            node.Monitor.View.Counters,
+            node.Monitor.View.Queue,
+            node.Monitor.MeasureStorage(),
+            node.Monitor.View.Staleness,
+            node.Monitor.View.Archive,
+            node.Monitor.View.Repair,
+            node.Monitor.View.SnapshotProgress,
+            node.Monitor.View.VerificationProgress,
+            node.Monitor.View.BlockedWrites,
+            node.Databases.TotalBytes,
             node.Activity.Statistics.List(_ => true).Count(),
-            .. node.Peers.Select(node.ViewOf),
-            .. Enum.GetValues<ReadinessAspect>().Select(node.ProblemWith),
+            .. node.Topology.Peers.Select(node.Topology.ViewOf),
+            .. Enum.GetValues<ReadinessAspect>().Select(node.Readiness.ProblemWith),
         ];
         Cluster.Timeline.AddDetail([], () => ("status", $"node {node.Id}: {string.Join("; ", status.OfType<object>())}"));
         if (activity.Count > 0 && Random.Next(3) == 0 && node.Activity.Cancel(Random.Pick(activity).Id))
@@ -46,7 +45,7 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
     {
         var process = await Cluster.DrawProcessAsync();
         var result = (
-            await process.RequestAsync(node => node.VerifyAsync(repairs: true, Caller.Node, default)) as VerifyAnswer.Done
+            await process.RequestAsync(node => node.Verifications.VerifyAsync(repairs: true, Caller.Node, default)) as VerifyAnswer.Done
         )?.Result;
         Require(
             result is not { HasFindings: true } || process.IsKilled || Cluster.HasChangedFiles,

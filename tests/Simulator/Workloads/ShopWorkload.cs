@@ -50,7 +50,10 @@ internal sealed class ShopWorkload(RandomCluster cluster) : Workload(cluster)
         RequireWrites(content, after: _restoredAt, upTo: index, "The database");
         if (Cluster.Settings.Archives)
         {
-            await Cluster.UntilAsync(() => Cluster.Running.All(node => node.Archive!.Index.Value >= index), "the log is archived");
+            await Cluster.UntilAsync(
+                () => Cluster.Running.All(node => node.Monitor.View.Archive!.Index.Value >= index),
+                "the log is archived"
+            );
             var points = _acknowledged.Values.Append(index).Where(point => point >= _backups[0].Index);
             Array.ForEach([.. Random.Shuffled(points).Take(3)], RestoreTo);
         }
@@ -200,9 +203,9 @@ internal sealed class ShopWorkload(RandomCluster cluster) : Workload(cluster)
         {
             var process = await Cluster.DrawProcessAsync();
             var result = await process.RequestAsync(node =>
-                node.AppliedIndex.Value < Math.Max(index, position.Index)
+                node.Monitor.View.AppliedIndex.Value < Math.Max(index, position.Index)
                     ? Task.FromResult<ChangesResult>(new ChangesResult.NotDone(new(FailureCode.NotReady, "")))
-                    : node.Reads.ReadChangesAsync(Name, position, default)
+                    : node.Changes.ReadChangesAsync(Name, position, default)
             );
             if (result is ChangesResult.Gone)
             {

@@ -27,12 +27,12 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
         var name = $"token{_nameNumber}";
         if (await TryCreateAsync(name, _nameNumber == 0 ? TokenRole.Admin : TokenRole.Write) is not { } caller || _nameNumber == 0)
         {
-            _nameNumber += _nameNumber > 0 || Cluster.Running.Any(node => node.Tokens is { All.Count: > 0 }) ? 1 : 0;
+            _nameNumber += _nameNumber > 0 || Cluster.Running.Any(node => node.Tokens.Current is { All.Count: > 0 }) ? 1 : 0;
             return;
         }
 
         // The API accepts a token only when its node knows it.
-        if (await Cluster.DrawProcessAsync() is var process && process.Node!.Tokens?.FindById(caller.TokenId!) is not null)
+        if (await Cluster.DrawProcessAsync() is var process && process.Node!.Tokens.Current?.FindById(caller.TokenId!) is not null)
         {
             await Cluster.WriteAsync(process, RandomCluster.Write("main", FileDamage.Touch) with { Caller = caller });
         }
@@ -54,7 +54,7 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
         var hash = new byte[32];
         Random.NextBytes(hash);
         var (process, result) = await ChangeAsync(new CreateTokenOperation(name, role, [], LifetimeMs: null, hash, MustBeFirst: false));
-        return result is WriteResult.Done && process.Node!.Tokens?.All.FirstOrDefault(token => token.Name == name) is { } created
+        return result is WriteResult.Done && process.Node!.Tokens.Current?.All.FirstOrDefault(token => token.Name == name) is { } created
             ? StoredToken.CallerOf("192.0.2.1", created)
             : null;
     }
@@ -62,7 +62,7 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
     private async Task<(SimulatedProcess, WriteResult?)> ChangeAsync(Operation operation)
     {
         var process = await Cluster.DrawProcessAsync();
-        var result = await process.RequestAsync(node => node.ChangeTokensAsync(operation, Caller.Node, default));
+        var result = await process.RequestAsync(node => node.Tokens.ChangeAsync(operation, Caller.Node, default));
 
         // The first token is created again and again while the outcome is unknown.
         Cluster.Judge(

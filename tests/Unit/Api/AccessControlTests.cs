@@ -139,7 +139,7 @@ public sealed class AccessControlTests
         var isReached = false;
 
         // All dependencies are null: the request must be rejected without checking the node's state.
-        await new AccessControl(null!, null!, null!, null!, () => [], isLoopback: true).InvokeAsync(context, _ =>
+        await new AccessControl(null!, null!, null!, null!, null!, () => [], isLoopback: true).InvokeAsync(context, _ =>
         {
             isReached = true;
             return Task.CompletedTask;

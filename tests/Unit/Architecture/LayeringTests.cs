@@ -266,6 +266,16 @@ public sealed partial class LayeringTests
             .Should()
             .BeEquivalentTo([.. CountedWriters, .. HarmlessWriters]);
 
+    /// <summary>With the whole node, an endpoint could use anything, and a reader could not tell from its parameters what it does.</summary>
+    [Fact]
+    public void Endpoints_get_parts_of_the_node_and_never_all_of_it() =>
+        SourceFiles()
+            .Where(file => file.Folder is "Node/Api" or "Node/Backups" or "Master")
+            .Where(file => Comments().Replace(File.ReadAllText(file.Path), "").Contains("ClusterNode", StringComparison.Ordinal))
+            .Select(file => Path.GetRelativePath(Root, file.Path))
+            .Should()
+            .BeEmpty();
+
     [Fact]
     public void Types_of_the_node_are_internal() =>
         typeof(NodeHost).Assembly.GetExportedTypes().Should().BeEmpty("applications use the node through DistDb.Hosting");

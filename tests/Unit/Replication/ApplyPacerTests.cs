@@ -8,6 +8,7 @@ namespace DistDb.Tests.Unit.Replication;
 public sealed class ApplyPacerTests
 {
     private readonly ReplicaPosition _applied = new(NodeRuntime.Machine);
+
     // Its timestamps count from the year 1. Those of a later start are too large for exact milliseconds in GetElapsedTime.
     private readonly FakeTimeProvider _time = new(DateTimeOffset.MinValue);
     private readonly ApplyPacer _pacer;

@@ -3,6 +3,7 @@ using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication;
 using DistDb.Tests.Scenarios;
 
 namespace DistDb.Tests.Integration.Api;
@@ -21,7 +22,7 @@ public sealed class StreamStoreTests
     public async Task Token_with_the_most_streams_loses_its_own(bool hasLostTransactions)
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
-        using var store = new StreamStore(cluster[0], StreamsMax);
+        using var store = new StreamStore(cluster[0].Transactions.Limits, StreamsMax);
         using var earlier = Open(_other);
         store.Keep(earlier);
         List<HranaStream> greedy = [];
@@ -46,16 +47,16 @@ public sealed class StreamStoreTests
         IsKept(store, later).Should().BeTrue();
         greedy.Count(s => IsKept(store, s)).Should().Be(StreamsMax - 2);
 
-        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token, Baton.Initial);
+        HranaStream Open(StoredToken token) => new(BackendOf(cluster[0]), store, DatabaseName.Main, token, Baton.Initial);
     }
 
     [Scenario]
     public async Task Stream_with_a_live_transaction_is_kept()
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
-        using var store = new StreamStore(cluster[0], streamsMax: 1);
-        using var busy = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy, Baton.Initial);
-        using var idle = new HranaStream(cluster[0], store, DatabaseName.Main, _greedy, Baton.Initial);
+        using var store = new StreamStore(cluster[0].Transactions.Limits, streamsMax: 1);
+        using var busy = new HranaStream(BackendOf(cluster[0]), store, DatabaseName.Main, _greedy, Baton.Initial);
+        using var idle = new HranaStream(BackendOf(cluster[0]), store, DatabaseName.Main, _greedy, Baton.Initial);
         (await ExecuteAsync(busy, "BEGIN")).Should().BeNull();
 
         store.Keep(busy);
@@ -69,7 +70,7 @@ public sealed class StreamStoreTests
     public async Task Token_cannot_use_all_space_for_stored_sql()
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
-        using var store = new StreamStore(cluster[0], storedCharsMax: 80);
+        using var store = new StreamStore(cluster[0].Transactions.Limits, storedCharsMax: 80);
         using (var first = Open(_greedy))
         using (var second = Open(_greedy))
         using (var other = Open(_other))
@@ -81,7 +82,7 @@ public sealed class StreamStoreTests
 
         store.StoredChars.Taken.Should().Be(0);
 
-        HranaStream Open(StoredToken token) => new(cluster[0], store, DatabaseName.Main, token, Baton.Initial);
+        HranaStream Open(StoredToken token) => new(BackendOf(cluster[0]), store, DatabaseName.Main, token, Baton.Initial);
 
         static int Fill(HranaStream stream) => Enumerable.Range(0, 20).Count(id => stream.StoreSql(id, "SELECT 1") is null);
     }
@@ -90,7 +91,7 @@ public sealed class StreamStoreTests
     public async Task Token_with_many_ended_transactions_loses_its_oldest()
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
-        using var store = new StreamStore(cluster[0], endedMax: 3);
+        using var store = new StreamStore(cluster[0].Transactions.Limits, endedMax: 3);
         KeptTransaction[] all = [.. new[] { _other, _greedy, _greedy, _greedy, _greedy }.Select(Keep)];
         using var open = all[1].Transaction;
         foreach (var ended in all.Where(t => t.Transaction != open))
@@ -104,7 +105,7 @@ public sealed class StreamStoreTests
 
         KeptTransaction Keep(StoredToken token, int order)
         {
-            KeptTransaction transaction = new(cluster[0].OpenTransaction(new() { Token = token }, out _)!);
+            KeptTransaction transaction = new(cluster[0].Transactions.Open(new() { Token = token }, out _)!);
             transaction.UsedAtMs += 1000 * order;
             store.Keep(transaction);
             return transaction;
@@ -121,4 +122,17 @@ public sealed class StreamStoreTests
         var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None) { ReadsLocally = true };
         return (await stream.ExecuteAsync(new HranaStatement(ScenarioCluster.Sql(sql), WantRows: true), request)).Failure;
     }
+
+    private static HranaBackend BackendOf(ClusterNode node) =>
+        new(
+            node.Topology,
+            node.Timeouts,
+            node.Position,
+            node.Authority,
+            node.Barrier,
+            node.Reads,
+            node.Recorder,
+            node.Writes,
+            node.Transactions
+        );
 }

@@ -37,7 +37,10 @@ public sealed class RejectedCommitTests : IAsyncLifetime
             .Contain("rejected the commit")
             .And.Contain("Nothing was changed");
 
-        await cluster.UntilAsync(() => nodes.All(node => cluster[node].Repair == null), "the nodes agree on what the entry does");
+        await cluster.UntilAsync(
+            () => nodes.All(node => cluster[node].Monitor.View.Repair == null),
+            "the nodes agree on what the entry does"
+        );
         (await cluster.InsertAsync(size - 1, "after")).Should().BeOfType<WriteResult.Done>();
         await DoAsync("INSERT INTO f VALUES (1)");
         await cluster.CheckAsync();

@@ -23,7 +23,7 @@ public sealed class SqliteUpgradeTests
     {
         var upgraded = new bool[3];
         await using var cluster = await StartAsync(node => upgraded[node] ? _new : _old);
-        cluster[0].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
+        cluster[0].Databases.SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
         foreach (
             var sql in (string[])
                 [
@@ -51,14 +51,16 @@ public sealed class SqliteUpgradeTests
             await cluster.SettleAsync();
             if (upgraded.Contains(false))
             {
-                cluster[node].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version, "not all nodes have the newer one");
+                cluster[node]
+                    .Databases.SqliteVersion.Should()
+                    .Be(Prerequisites.InstalledSqlite.Version, "not all nodes have the newer one");
             }
 
             (await cluster.InsertAsync(node, $"after {node} came back")).Should().BeOfType<WriteResult.Done>();
         }
 
         await cluster.UntilAsync(
-            () => Enumerable.Range(0, 3).All(n => cluster[n].SqliteVersion == SqliteLibrary.Bundled.Version),
+            () => Enumerable.Range(0, 3).All(n => cluster[n].Databases.SqliteVersion == SqliteLibrary.Bundled.Version),
             "all nodes use the bundled SQLite"
         );
         (await cluster.InsertAsync(1, "with the new one")).Should().BeOfType<WriteResult.Done>();
@@ -77,7 +79,7 @@ public sealed class SqliteUpgradeTests
         await cluster.CrashAsync(2);
         await cluster.StartAsync(2);
         await cluster.SettleAsync();
-        cluster[2].SqliteVersion.Should().Be(SqliteLibrary.Bundled.Version, "it is recorded");
+        cluster[2].Databases.SqliteVersion.Should().Be(SqliteLibrary.Bundled.Version, "it is recorded");
         await cluster.CheckAsync();
     }
 
@@ -100,7 +102,7 @@ public sealed class SqliteUpgradeTests
         await Wait.ForAsync(() =>
             cluster.Messages.Should().ContainMatch("*(rowid = 1; rowid = 2)*p_rounded*(rowid = 1): CHECK constraint failed*")
         );
-        cluster[0].SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
+        cluster[0].Databases.SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
         await DoAsync(cluster, "DELETE FROM p WHERE v = 1.0");
     }
 

@@ -94,7 +94,7 @@ public sealed class EmbeddedStartTests : IDisposable
             await using var two = second.CreateDataSource("main").CreateConnection();
             await one.ExecuteAsync("CREATE TABLE notes(text)");
             await two.ExecuteAsync("CREATE TABLE notes(text)");
-            file = first.Running!.Transfers.Folder;
+            file = first.Running!.TransferFolder.Path;
             Directory.Exists(Path.GetDirectoryName(file)).Should().BeTrue();
         }
 

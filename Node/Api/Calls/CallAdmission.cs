@@ -1,0 +1,34 @@
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Database;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Calls;
+
+/// <summary>Gives calls the limits that the web server gives requests. Thread safe.</summary>
+internal sealed class CallAdmission(RequestTimeouts timeouts, Authority authority, Gates gates, MemoryBudget budget, HttpLimits limits)
+{
+    /// <summary>The time in which a long call must arrive.</summary>
+    public TimeSpan UploadTimeout => timeouts.Default;
+
+    /// <summary>Admits a call within the node's limits of requests and memory.</summary>
+    /// <param name="shownToken">The client's token as sent, or null.</param>
+    /// <param name="bytes">The size of the call.</param>
+    /// <exception cref="RequestRejectedException">It exceeds a limit.</exception>
+    public RunningCall Admit(ClientAccess access, string? shownToken, long bytes)
+    {
+        if (bytes > limits.BodyBytesMax && !access.IsApplication)
+        {
+            throw new RequestRejectedException(Problem.BodyTooLarge(RequestErrors.BodyLimit));
+        }
+
+        var running = new RunningCall(access, shownToken, gates, budget, authority);
+        if (!running.Memory.TryResize(bytes))
+        {
+            running.Dispose();
+            throw new RequestRejectedException(MemoryBudget.Exhausted);
+        }
+
+        return running;
+    }
+}

@@ -1,0 +1,77 @@
+using DistDb.Master;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Hrana;
+
+/// <summary>
+/// Executes the statements of all <see cref="HranaStream"/>s on this node. Clients of libSQL cannot ask for a time limit, so each statement
+/// gets the node's default. Thread safe.
+/// </summary>
+internal sealed class HranaBackend(
+    ClusterTopology topology,
+    RequestTimeouts timeouts,
+    ReplicaPosition position,
+    Authority authority,
+    ReadBarrier barrier,
+    ReadService reads,
+    ReadRecorder recorder,
+    WriteService writes,
+    TransactionRegistry transactions
+)
+{
+    /// <summary>This node.</summary>
+    public NodeId Self => topology.Self;
+
+    /// <summary>The time limit of a statement.</summary>
+    public TimeSpan Timeout => timeouts.Default;
+
+    /// <summary>Decides whether a client is still accepted.</summary>
+    public Authority Authority => authority;
+
+    /// <summary>Explains a rejected schema change.</summary>
+    public SchemaGate Schema { get; } = new(topology);
+
+    /// <inheritdoc cref="ReplicaPosition.AcknowledgedOf"/>
+    public LogIndex AcknowledgedOf(string database) => position.AcknowledgedOf(database);
+
+    /// <summary>Waits until a database has all writes that any node has acknowledged. Returns null, or why that is not possible.</summary>
+    public ValueTask<Failure?> CatchUpAsync(string database, HranaRequest request) =>
+        barrier.WaitAsync(database, new(IsStrong: true), timeouts.NewDeadline(), request.Cancellation);
+
+    /// <summary>Reads all rows of a query outside of a transaction, and records it in the query history.</summary>
+    /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>.</param>
+    public async Task<QueryResult> QueryAsync(string database, Statement statement, long? asOf, HranaRequest request)
+    {
+        var limits = new ReadLimits(Timeout)
+        {
+            RowsMax = long.MaxValue,
+            Memory = request.Memory,
+            Caller = request.Access.Caller,
+            AsOf = asOf,
+        };
+        var result = await reads.QueryAsync(database, statement, default, limits, request.Cancellation).ConfigureAwait(false);
+        if (result is QueryResult.Done)
+        {
+            recorder.Add(request.Client, request.Access.TokenName, database, statement.Sql);
+        }
+
+        return result;
+    }
+
+    /// <inheritdoc cref="ReadService.DescribeAsync"/>
+    public Task<ReadOutcome> DescribeAsync(string database, string sql, HranaRequest request) =>
+        reads.DescribeAsync(database, sql, new(Timeout) { Memory = request.Memory }, request.Cancellation);
+
+    /// <summary>Replicates a write outside of a transaction.</summary>
+    public Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request) =>
+        writes.WriteAsync(write, Timeout, request.Memory, request.Cancellation);
+
+    /// <inheritdoc cref="TransactionRegistry.Open"/>
+    public Transaction? OpenTransaction(TransactionOptions options, out Failure? failure) => transactions.Open(options, out failure);
+}

@@ -1,0 +1,119 @@
+using DistDb.Master;
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transfers;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Api.Query;
+
+/// <summary>
+/// Executes the requests of the <see cref="QueryService"/> that write. It chooses their way: to the leader with or without waiting, to the
+/// outbox, or to the copy of a template. Thread safe.
+/// </summary>
+internal sealed class WriteRequests(
+    RequestTimeouts timeouts,
+    Authority authority,
+    OfflineService offline,
+    TemplateCopies templates,
+    WriteService writes,
+    SchemaGate schema,
+    DetachedWrites queued,
+    AuditLog audit
+)
+{
+    private const string OfflineAdvice = "With \"offline\": true, a node keeps changes of rows in its outbox until it reaches a majority.";
+
+    /// <summary>Creates or drops a database, and leaves an audit event.</summary>
+    public async Task<QueryOutcome> OperateAsync(
+        QueryRequest request,
+        ClientAccess access,
+        MemoryReservation memory,
+        CancellationToken cancellation
+    )
+    {
+        // A drop whose client has disconnected may still be committed, so it is logged too.
+        var status = StatusCodes.Status499ClientClosedRequest;
+        try
+        {
+            var outcome = await WriteAsync(request, access, memory, cancellation).ConfigureAwait(false);
+            status = outcome switch
+            {
+                QueryOutcome.Ended { Result: WriteResult.NotDone { Failure: var failure } } => Problem.Of(failure.Code).Status,
+                QueryOutcome.Queued => StatusCodes.Status202Accepted,
+                _ => StatusCodes.Status200OK,
+            };
+            return outcome;
+        }
+        finally
+        {
+            audit.AddOperation(request.Operation!, access.Caller, status);
+        }
+    }
+
+    /// <summary>Executes a write, or an operation.</summary>
+    public async Task<QueryOutcome> WriteAsync(
+        QueryRequest request,
+        ClientAccess access,
+        MemoryReservation memory,
+        CancellationToken cancellation
+    )
+    {
+        if (request.Operation is CopyDatabaseOperation && !schema.IsOpenTo(access.Client))
+        {
+            // The leader would say so only after the copy.
+            return QueryOutcome.Fail(schema.Refusal());
+        }
+
+        // Every transaction goes through the leader and the log, even if it only reads.
+        access.Require(TokenRole.Write, "Writing");
+        var write = new WriteCommand
+        {
+            Database = request.Database.Value,
+            Statements = request.Statements,
+            IsTransaction = request.IsTransaction,
+            WithoutForeignKeys = request.WithoutForeignKeys,
+            IdempotencyKey = request.Id,
+            Operation = request.Operation,
+            Caller = access.BeginChange(),
+        };
+        var timeout = timeouts.Of(request.Timeout, access.Token);
+        if (write.Operation is CopyDatabaseOperation copy)
+        {
+            return new QueryOutcome.Ended(await templates.CopyAsync(copy, write, timeout, cancellation).ConfigureAwait(false));
+        }
+
+        if (request.IsDetached)
+        {
+            // The leader rejects it too, but a client that does not wait would never learn that all its writes are dropped.
+            if (write.Operation is null && authority.CheckMove(write.Database, passesFence: false) is { } moving)
+            {
+                return QueryOutcome.Fail(moving);
+            }
+
+            // Its client is answered now, so it belongs to the database that has the name now.
+            var creation = authority.CreationOf(write.Target ?? DatabaseName.Main.Value);
+            var pending = writes.QueueAsync(write with { AsOf = creation }, timeout);
+            var added = queued.Add(request.Id ?? Guid.NewGuid().ToString("N"), request, pending, creation, write.TokenId);
+            if (write.Operation is not null)
+            {
+                // It is in another lane than the later writes to its database, so only this keeps their order.
+                await added.Result.WaitAsync(cancellation).ConfigureAwait(false);
+            }
+
+            return new QueryOutcome.Queued(added);
+        }
+
+        var result = await (
+            request.IsOffline && write.Operation is null
+                ? offline.Writer.WriteAsync(write, timeout, memory)
+                : writes.WriteAsync(write, timeout, memory, cancellation)
+        ).ConfigureAwait(false);
+        return
+            result is WriteResult.NotDone { Failure: { Code: FailureCode.NoQuorum } failure }
+            && request is { IsOffline: false, Operation: null }
+            ? QueryOutcome.Fail(failure with { Detail = $"{failure.Detail} {OfflineAdvice}" })
+            : new QueryOutcome.Ended(result);
+    }
+}

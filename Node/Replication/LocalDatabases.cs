@@ -1,0 +1,42 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>
+/// What any thread may ask about this node's databases. Requests get this instead of the <see cref="DatabaseSet"/>, most of whose members
+/// only the workers may call.
+/// </summary>
+/// <param name="scratchFolder">The folder for temporary files.</param>
+internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied, string scratchFolder)
+{
+    /// <summary>All databases that clients can see, sorted by name.</summary>
+    public IReadOnlyCollection<string> Names => [.. databases.Names.Where(n => !DatabaseName.IsStaging(n))];
+
+    /// <summary>Size of all database files in bytes, without their write-ahead logs.</summary>
+    public long TotalBytes => Names.Sum(BytesOf);
+
+    /// <summary>The version of the SQLite that executes the log, such as <c>3.53.4</c>.</summary>
+    public string SqliteVersion => databases.Library.Version;
+
+    /// <inheritdoc cref="DatabaseSet.Extensions"/>
+    public SqliteExtensions Extensions => databases.Extensions;
+
+    /// <summary>The saved queries of all databases, sorted by database and name.</summary>
+    public IReadOnlyList<SavedQuery> SavedQueries => applied.SavedQueries;
+
+    /// <summary>Size of a database file in bytes, without its write-ahead log.</summary>
+    public long BytesOf(string database) => databases.ByteCount(database);
+
+    /// <inheritdoc cref="DatabaseSet.HasForeignKeys"/>
+    public bool HasForeignKeys(string database) => databases.HasForeignKeys(database);
+
+    /// <inheritdoc cref="DatabaseSet.FaultOf"/>
+    public string? FaultOf(string database) => databases.FaultOf(database);
+
+    /// <inheritdoc cref="IndexAdvisor.Suggest"/>
+    public string? SuggestIndex(string sql, IReadOnlyList<SchemaObject> schema) =>
+        IndexAdvisor.Suggest(sql, schema, scratchFolder, databases.Options with { Library = databases.Library });
+}

@@ -1,0 +1,125 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Offline;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Reads;
+
+/// <summary>
+/// Runs a read on a database that may be dropped, replaced or found damaged at any moment. Damage that a read finds starts the repair, so
+/// that no later client gets rows from that file. Thread safe.
+/// </summary>
+internal sealed class ReadGuard(
+    DatabaseSet databases,
+    WriteScheduler scheduler,
+    HealthMonitor health,
+    DamagePolicy damage,
+    TentativeCopies copies,
+    NodeAvailability availability,
+    TimeProvider time
+)
+{
+    /// <summary>Whether rows of a database may be given to a client now.</summary>
+    public bool CanServe(string database) => health.CanServe(database);
+
+    /// <inheritdoc cref="IAvailability.Unavailable"/>
+    public Failure Unavailable(string database) => availability.Unavailable(database);
+
+    /// <summary>
+    /// Reads from a database. If the database is dropped or replaced at this moment, reads once more from the new content.
+    /// </summary>
+    /// <param name="copy">Its tentative copy, which is never replaced during a read; null for the database itself.</param>
+    /// <param name="refuse">Creates the result if the database cannot be read.</param>
+    /// <param name="goesOn">Whether the result needs the database for longer.</param>
+    /// <param name="cancellationToken">Cancels the wait for the database.</param>
+    /// <returns>The outcome is null if the file is damaged. The lease is set if the result still needs the database.</returns>
+    public async Task<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
+        string database,
+        DatabaseLease? copy,
+        Func<ReadPool, Task<T>> read,
+        Func<Failure, T> refuse,
+        Func<T, bool> goesOn,
+        CancellationToken cancellationToken
+    )
+        where T : class
+    {
+        while (true)
+        {
+            DatabaseLease? lease = null;
+            var isHandedOn = false;
+            try
+            {
+                lease = copy ?? await databases.LeaseAsync(database, cancellationToken);
+                if (lease is null)
+                {
+                    return (refuse(DatabaseSet.NoSuchDatabase(database)), null);
+                }
+
+                var outcome = await read(lease.Readers);
+                isHandedOn = goesOn(outcome);
+                return (outcome, isHandedOn ? lease : null);
+            }
+            catch (Exception e) when (e is StorageFailedException or ObjectDisposedException && lease is { IsOver: true })
+            {
+                // The database was dropped or replaced during the request. Try once more with the new content.
+            }
+            catch (StorageFailedException e) when (!health.CanServe(database) || e.IsDamage)
+            {
+                return (OnUnreadable(database, e) is { } failure ? refuse(failure) : null, null);
+            }
+            finally
+            {
+                if (!isHandedOn)
+                {
+                    lease?.Dispose();
+                }
+            }
+        }
+    }
+
+    /// <summary>Reads the next rows of a query. Returns null if the content was found to be bad.</summary>
+    public RowBatch? ReadOn(DatabaseLease lease, Func<RowBatch> read)
+    {
+        try
+        {
+            var batch = read();
+            return !health.CanServe(lease.Name) ? null : batch;
+        }
+        catch (StorageFailedException) when (lease.IsOver)
+        {
+            return new([], IsLast: true, ReadPool.Dropped);
+        }
+        catch (StorageFailedException e) when (!health.CanServe(lease.Name) || e.IsDamage)
+        {
+            return OnUnreadable(lease.Name, e) is { } failure ? new([], IsLast: true, failure) : null;
+        }
+    }
+
+    /// <summary>
+    /// Handles damage found by a query. Returns the error for the client, or null if the file is being replaced.
+    /// </summary>
+    public Failure? OnUnreadable(string database, StorageFailedException e)
+    {
+        if (copies.OnUnreadable(e) is { } ofCopy)
+        {
+            return ofCopy;
+        }
+
+        if (health.CanServe(database))
+        {
+            if (damage.KeepsDamaged(e))
+            {
+                return DatabaseWriter.Damaged(e);
+            }
+
+            var reason = $"A query found damage. {databases.DescribeDamage(e)}";
+            health.Update(database, h => h.MustBeReplaced(reason, time.GetUtcNow()));
+            scheduler.Repair(new(reason, database));
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,75 @@
+using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Status;
+
+/// <summary>Reads the state of all parts of the replica, for operators and for the peers. It changes nothing. Thread safe.</summary>
+internal sealed class NodeMonitor(Replica replica, NodeReadiness readiness, RequestMeter meter, ReplicationOptions options, IPeerTransport transport)
+{
+    /// <summary>The current state, from memory.</summary>
+    public NodeView View =>
+        new()
+        {
+            Role = replica.Raft.Leadership.Role,
+            Term = replica.Raft.Leadership.Term,
+            Upstream = replica.Raft.View.Upstream,
+            CommitIndex = replica.Raft.CommitIndex,
+            AppliedIndex = replica.Position.Applied,
+            FirstLogIndex = replica.Log.BaseIndex.Next,
+            LastLogIndex = replica.Log.LastIndex,
+            Staleness = replica.Staleness.Measure(replica.Raft.MajorityContact),
+            SnapshotProgress = replica.Receiver.Progress is { } snapshot ? (snapshot.Arrived, snapshot.Total) : null,
+            IsMember = replica.Availability.IsMember,
+            IsReady = readiness.IsReady,
+            Verification = replica.Verifier.Last,
+            VerificationProgress = replica.Verifier.Progress,
+            Repair = replica.Repair.Repair,
+            HasUnconfirmedCopies = replica.Copies.HasUnconfirmed,
+            ArchivedIndex = replica.Archiver?.StoredIndex,
+            Archive = replica.Archiver?.View,
+            BlockedWrites = replica.Writes.FindBlocked(),
+            Counters = ReadCounters(),
+            Queue = ReadQueue(),
+            Outbox = replica.Outbox.Totals,
+            OutboxBytesMax = options.Offline.OutboxBytesMax,
+            DiskRoom = replica.Disks.Room,
+        };
+
+    /// <summary>Reads the size of this node's files. It is no part of the <see cref="View"/>, because it asks the file system.</summary>
+    public StorageView MeasureStorage() => replica.Files.Measure(replica.Log, replica.Databases);
+
+    /// <summary>Sends this node's status to all peers.</summary>
+    /// <param name="status">The response of <c>GET /status</c> as UTF-8 JSON; peers return it in <see cref="PeerView.Report"/>.</param>
+    public void Report(ReadOnlyMemory<byte> status)
+    {
+        // A node that needs a snapshot cannot take over, however good its files are.
+        var trouble = Math.Max(replica.Health.Trouble, replica.Requests.LacksEntries ? int.MaxValue - 1 : 0);
+        var report = new NodeReport(options.Runtime.Time.GetUtcNow().ToUnixTimeMilliseconds(), trouble, status, replica.Disks.Report(replica.Position.Applied))
+        {
+            Doubted = [.. replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.DoubtedMax)],
+            Holdings = replica.Retention.Holdings,
+            IsCopying = replica.Receiver.Progress is not null,
+        };
+
+        // After it has lost its log, a node does not know its peers, which would keep showing its last report from before.
+        var peers = replica.Directory.Peers;
+        foreach (var peer in replica.Availability.IsMember ? peers : peers.Union(transport.NonMembers))
+        {
+            transport.Send(peer, report);
+        }
+    }
+
+    private NodeCounters ReadCounters()
+    {
+        var (writes, batches) = replica.Writes.Applied.Counts;
+        return new(replica.Log.SyncCount, writes, batches, replica.Pending.Count, meter.Reads, meter.ReadP99Ms, meter.WriteP99Ms);
+    }
+
+    private QueueView ReadQueue()
+    {
+        var (pending, limits) = (replica.Pending, options.Writes);
+        var (writes, bytes) = replica.Writes.QueueSize;
+        return new(pending.Count, limits.PendingWritesMax, pending.Bytes, limits.PendingBytesMax, writes, bytes);
+    }
+}

@@ -1,0 +1,52 @@
+using DistDb.Node.Database;
+using DistDb.Node.Disk;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Snapshots;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Status;
+
+/// <summary>Whether this node keeps up with the log. Thread safe.</summary>
+internal sealed class ReplicaProgress(
+    DatabaseSet databases,
+    RaftLoop raft,
+    WriteScheduler scheduler,
+    ReplicaPosition position,
+    SnapshotReceiver receiver,
+    CopyRequests requests,
+    StartupCatchUp catchUp,
+    DiskMonitor disks
+)
+{
+    /// <summary>A node that is more entries behind than this is not ready.</summary>
+    public const long LagMax = 1000;
+
+    /// <summary>Whether this node has caught up since its start, and is not far behind now.</summary>
+    public bool IsCaughtUp => scheduler.Lag < LagMax && !requests.LacksEntries && catchUp.HasCaughtUp;
+
+    /// <summary>Whether committed entries wait for room on this node's disk.</summary>
+    public bool IsStalled => disks.Room.IsStalled;
+
+    /// <summary>Whether a snapshot is arriving.</summary>
+    public bool IsReceiving => receiver.Progress is not null;
+
+    /// <summary>Why this node does not keep up, as a sentence; null if it does.</summary>
+    public string? FindProblem()
+    {
+        if (disks.Room is { IsStalled: true } room)
+        {
+            return $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.";
+        }
+
+        if (receiver.Progress is { } s && !databases.Missing.Contains(s.Database))
+        {
+            return $"This node is receiving a snapshot of \"{s.Database}\": {s.Arrived >> 20} of {s.Total >> 20} MiB.";
+        }
+
+        return requests.LacksEntries ? "This node has missed entries, and needs a snapshot to catch up."
+            : scheduler.Lag >= LagMax ? $"This node has applied entry {position.Applied} of {raft.CommitIndex}."
+            : !catchUp.HasCaughtUp ? "This node has not caught up with the cluster since its start."
+            : null;
+    }
+}
