@@ -246,7 +246,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
         _temporary = options.Temporary ? new() : null;
         var settings = SettingsFactory.Create(_temporary is null ? options : options.ForTemporaryNode(_temporary.Path));
         var logger = _loggers.CreateLogger<DistDbNode>();
-        _app = NodeHost.Build(settings, builder =>
+        _app = WebServer.Build(settings, builder =>
         {
             builder.Services.AddSingleton<IHostLifetime, NodeLifetime>();
             builder.Services.AddSingleton(_ => new NodeInstruments(_meters));
@@ -259,14 +259,14 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
             InProcessListener.AddTo(builder.Services);
         });
         _lifetime = _app.Lifetime;
-        NodeHost.SetFilesAside(settings, logger);
-        NodeHost.WarnAboutLimits(logger);
+        NodeProcess.SetFilesAside(settings, logger);
+        StartupBanner.WarnAboutLimits(logger);
         Cluster = OpenFiles(_app, settings.Location, options.IsDesignTime);
-        NodeHost.RequireNoVote(settings, Cluster);
+        NodeProcess.RequireNoVote(settings, Cluster);
         await _app.StartAsync().ConfigureAwait(false);
         if (settings.OpensPort)
         {
-            NodeHost.WarnAboutAccess(settings, _app.Services.GetRequiredService<AccessControl>().Mode, logger);
+            StartupBanner.WarnAboutAccess(settings, _app.Services.GetRequiredService<AccessControl>().Mode, logger);
         }
 
         // The application's exporters need the gauges without a request to /metrics, which otherwise creates them.

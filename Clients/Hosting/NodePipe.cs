@@ -60,7 +60,7 @@ internal sealed class NodePipe(DistDbOptions options)
         }
         catch (Exception e) when (IsFailure(e))
         {
-            NodeHost.LogNoPipe(logger, e.Message);
+            NodeProcess.LogNoPipe(logger, e.Message);
         }
         finally
         {

@@ -98,7 +98,7 @@ internal static class NodeCommand
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, LaunchedNode.Attach());
         try
         {
-            return await NodeHost.RunAsync(read(), stop.Token);
+            return await NodeProcess.RunAsync(read(), stop.Token);
         }
         catch (SettingsException e)
         {

@@ -278,11 +278,11 @@ public sealed partial class LayeringTests
 
     [Fact]
     public void Types_of_the_node_are_internal() =>
-        typeof(NodeHost).Assembly.GetExportedTypes().Should().BeEmpty("applications use the node through DistDb.Hosting");
+        typeof(NodeProcess).Assembly.GetExportedTypes().Should().BeEmpty("applications use the node through DistDb.Hosting");
 
     [Fact]
     public void The_node_does_not_need_the_AWS_SDK() =>
-        typeof(NodeHost)
+        typeof(NodeProcess)
             .Assembly.GetReferencedAssemblies()
             .Should()
             .NotContain(name => name.Name!.StartsWith("AWSSDK", StringComparison.Ordinal), "only applications with DistDb.S3 contain it");

@@ -27,7 +27,7 @@ public sealed partial class OpenApiTests
     public async Task Documented_routes_match_the_actual_routes()
     {
         var folder = Directory.CreateTempSubdirectory("distdb-routes-");
-        await using var app = NodeHost.Build(TestSettings.In(folder.FullName));
+        await using var app = NodeProcess.Build(TestSettings.In(folder.FullName));
         var routes = ((IEndpointRouteBuilder)app)
             .DataSources.SelectMany(source => source.Endpoints)
             .Cast<RouteEndpoint>()
@@ -43,7 +43,7 @@ public sealed partial class OpenApiTests
     public async Task Operations_document_whether_they_require_a_token()
     {
         var folder = Directory.CreateTempSubdirectory("distdb-routes-");
-        await using var app = NodeHost.Build(TestSettings.In(folder.FullName));
+        await using var app = NodeProcess.Build(TestSettings.In(folder.FullName));
         var open = ((IEndpointRouteBuilder)app)
             .DataSources.SelectMany(source => source.Endpoints)
             .Cast<RouteEndpoint>()

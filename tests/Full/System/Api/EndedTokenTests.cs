@@ -185,7 +185,7 @@ public sealed class EndedTokenTests(EndedTokenTests.Fixture fixture) : IClassFix
         {
             var (port, settings, hour) = (FreePorts.Find(1), TestSettings.In(_folder.FullName), TimeSpan.FromHours(1));
             var address = new Uri($"http://127.0.0.1:{port}");
-            _app = NodeHost.Build(
+            _app = NodeProcess.Build(
                 settings with
                 {
                     Location = settings.Location with

@@ -140,7 +140,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         var folder = Directory.CreateTempSubdirectory("distdb-routes-");
         try
         {
-            await using var app = NodeHost.Build(TestSettings.In(folder.FullName));
+            await using var app = NodeProcess.Build(TestSettings.In(folder.FullName));
             var routes = ((IEndpointRouteBuilder)app).DataSources.SelectMany(d => d.Endpoints).OfType<RouteEndpoint>().ToList();
             routes.Should().OnlyContain(r => r.Metadata.GetMetadata<AccessRule>() != null, "a route without a rule is closed to everybody");
             var rules = routes.SelectMany(r =>

@@ -110,7 +110,7 @@ public sealed class EmbeddedNodeTests : IDisposable
                 DataFolder = _folder.FullName,
             }
         );
-        await using var app = NodeHost.Build(settings, builder =>
+        await using var app = WebServer.Build(settings, builder =>
         {
             builder.Services.AddSingleton(new LogLevels(settings.LogLevel));
             builder.Services.AddSingleton<NodeInstruments>();
@@ -121,7 +121,7 @@ public sealed class EmbeddedNodeTests : IDisposable
             });
         });
         await app.StartAsync();
-        NodeHost.WarnAboutAccess(
+        StartupBanner.WarnAboutAccess(
             settings,
             app.Services.GetRequiredService<DistDb.Node.Api.Pipeline.AccessControl>().Mode,
             _log.CreateLogger("")

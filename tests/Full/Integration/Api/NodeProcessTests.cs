@@ -5,14 +5,14 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace DistDb.Tests.Integration.Api;
 
-public sealed class NodeHostTests
+public sealed class NodeProcessTests
 {
     /// <summary>When a node is rebuilt, its files are quarantined between building and starting the host.</summary>
     [Fact]
     public async Task Building_the_host_does_not_create_files()
     {
         var folder = Directory.CreateTempSubdirectory("distdb-host-");
-        await using (NodeHost.Build(TestSettings.In(folder.FullName)))
+        await using (NodeProcess.Build(TestSettings.In(folder.FullName)))
         {
             Directory.GetFiles(folder.FullName, "*", SearchOption.AllDirectories).Should().BeEmpty();
         }
@@ -27,7 +27,7 @@ public sealed class NodeHostTests
     public async Task Default_configuration_sources_are_ignored()
     {
         var folder = Directory.CreateTempSubdirectory("distdb-host-");
-        await using (var app = NodeHost.Build(TestSettings.In(folder.FullName)))
+        await using (var app = NodeProcess.Build(TestSettings.In(folder.FullName)))
         {
             app.Configuration.AsEnumerable()
                 .Where(setting => setting.Value is not null)
