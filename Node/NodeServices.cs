@@ -1,11 +1,7 @@
-using System.Net;
-using System.Net.Sockets;
-using System.Text.RegularExpressions;
 using DistDb.Master;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Calls;
-using DistDb.Node.Api.Changes;
 using DistDb.Node.Api.Hrana;
 using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
@@ -16,11 +12,8 @@ using DistDb.Node.Api.WebConsole;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.ObjectStorage;
-using DistDb.Node.Platform;
-using DistDb.Node.Recovery;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
@@ -31,10 +24,6 @@ using DistDb.Node.Telemetry;
 using DistDb.Node.Tls;
 using DistDb.Node.Transport;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting.Server;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Server.Kestrel.Https;
-using Microsoft.Net.Http.Headers;
 
 namespace DistDb.Node;
 
@@ -136,7 +125,7 @@ internal static class NodeServices
         services.AddSingleton<BrowserGuard>();
         services.AddSingleton(provider => new ConnectionLimit(
             settings.Http.ConnectionsMax,
-            settings.Http.ConnectionsPerAddressMax,
+            settings.Http.EffectiveConnectionsPerAddressMax,
             provider.GetRequiredService<ILogger<ConnectionLimit>>()
         ));
         services.AddSingleton(provider => new AccessControl(
@@ -153,6 +142,7 @@ internal static class NodeServices
         services.AddSingleton(_ => new MemoryBudget(settings.Http.RequestMemoryBytes, MemoryBudget.NodeFreeBytes));
         services.AddSingleton(new DetachedWrites(settings.Replication.Runtime.Time));
         services.AddSingleton<RowStreamWriter>();
+        services.AddSingleton<WriteRequests>();
         services.AddSingleton<QueryService>();
         services.AddSingleton<QueryEndpoint>();
         services.AddSingleton<TransactionService>();
@@ -218,11 +208,12 @@ internal static class NodeServices
             services.AddHostedService(provider => new ClusterRestore(
                 restore,
                 settings.Replication.Log.Archive,
-            provider.GetRequiredService<ClusterTopology>(),
-            provider.GetRequiredService<LocalDatabases>(),
-            provider.GetRequiredService<TransferFolder>(),
-            provider.GetRequiredService<DatabaseLoader>(),
-            provider.GetRequiredService<NodeReadiness>(),
+                provider.GetRequiredService<ClusterTopology>(),
+                provider.GetRequiredService<LocalDatabases>(),
+                provider.GetRequiredService<TransferFolder>(),
+                provider.GetRequiredService<DatabaseLoader>(),
+                provider.GetRequiredService<NodeReadiness>(),
+                provider.GetRequiredService<TokenDirectory>(),
                 provider.GetRequiredService<ILogger<ClusterRestore>>()
             ));
         }
@@ -307,5 +298,4 @@ internal static class NodeServices
             await files.DeleteBeforeAsync(node.Topology.ClusterId, index, cancellationToken).ConfigureAwait(false);
         }
     }
-
 }

@@ -1,39 +1,11 @@
-using System.Net;
-using System.Net.Sockets;
 using System.Text.RegularExpressions;
-using DistDb.Master;
-using DistDb.Node.Api;
-using DistDb.Node.Api.Admin;
-using DistDb.Node.Api.Calls;
-using DistDb.Node.Api.Changes;
-using DistDb.Node.Api.Hrana;
-using DistDb.Node.Api.Monitoring;
 using DistDb.Node.Api.Pipeline;
-using DistDb.Node.Api.Query;
-using DistDb.Node.Api.Sessions;
-using DistDb.Node.Api.Status;
-using DistDb.Node.Api.WebConsole;
-using DistDb.Node.Archive;
-using DistDb.Node.Backups;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Native;
-using DistDb.Node.ObjectStorage;
-using DistDb.Node.Platform;
-using DistDb.Node.Recovery;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication;
-using DistDb.Node.Replication.Reads;
-using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Transfers;
-using DistDb.Node.Replication.Writes;
-using DistDb.Node.Storage;
+using DistDb.Node.Settings;
 using DistDb.Node.Telemetry;
-using DistDb.Node.Tls;
-using DistDb.Node.Transport;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting.Server;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Server.Kestrel.Https;
-using Microsoft.Net.Http.Headers;
 
 namespace DistDb.Node;
 
@@ -43,7 +15,15 @@ internal static partial class StartupBanner
     /// <summary>Writes a start-up banner in text format, or a log message in other formats.</summary>
     public static void Show(NodeSettings settings, ClusterNode node, AccessMode mode, ILogger logger)
     {
-        string[] banner = [.. Banner(settings, node, mode)];
+        var location = settings.Location;
+        string[] banner =
+        [
+            $"DistDb {BuildVersion.Current}, node {location.Id} of {location.Nodes.Count}; SQLite {node.Databases.SqliteVersion}",
+            .. DescribeLocation(settings, node.Topology),
+            .. DescribeSecurity(settings, node.Tokens.Current, mode),
+            .. DescribeBackups(settings),
+            .. DescribeChanges(settings),
+        ];
         if (settings.LogFormat == LogFormat.Text)
         {
             Console.WriteLine(banner[0]);
@@ -82,11 +62,107 @@ internal static partial class StartupBanner
         }
     }
 
-    private static IEnumerable<string> Banner(NodeSettings settings, ClusterNode node, AccessMode mode)
+    /// <summary>The lines about scheduled backups, the archive and the start from a backup.</summary>
+    public static IEnumerable<string> DescribeBackups(NodeSettings settings)
+    {
+        var (backups, archive, restore) = (settings.Backups, settings.Replication.Log.Archive, settings.Restore);
+        yield return backups is null
+            ? "backups     none are scheduled on this node (--backup-to)"
+            : $"backups     every {Units.Duration(backups.Interval)} to {backups.Target}; the last {backups.KeptCount} are kept"
+                + (backups.KeptAge is { } age ? $", for {Units.Duration(age)}" : "");
+        if (archive is not null)
+        {
+            yield return $"archive     of the log, every {Units.Duration(archive.Interval)} to {archive.Target}"
+                + (backups is { PrunesArchive: true } ? "; pruned with the backups" : "");
+        }
+
+        if ((backups?.Keys ?? archive?.Keys ?? restore?.Keys) is { } keys)
+        {
+            yield return $"backup key  {keys.Path}{(keys.AllowsUnencrypted ? "; unencrypted files are restored too" : "")}";
+        }
+
+        if (restore is not null)
+        {
+            yield return $"restore     from {restore.Source}{(restore.Target is { } at ? $" to {at}" : "")}, if the cluster is new";
+        }
+    }
+
+    /// <summary>A line for each setting that differs from its default. The defaults would hide these among thirty others.</summary>
+    public static IEnumerable<string> DescribeChanges(NodeSettings settings)
+    {
+        var tuning = settings.Tuning;
+        foreach (var setting in NodeTuning.Definitions.All.Where(setting => setting.Format(tuning) != setting.Format(NodeTuning.Default)))
+        {
+            yield return $"setting     {setting.Option} {setting.Describe(tuning)} (default {setting.Describe(NodeTuning.Default)})";
+        }
+
+        if (settings.Database.Extensions != SqliteExtensions.None)
+        {
+            yield return $"extensions  {settings.Database.Extensions.Fingerprint}";
+        }
+
+        if (settings is not { LogLevel: LogLevel.Information, LogFormat: LogFormat.Text })
+        {
+            yield return $"log         {LogLevels.NameOf(settings.LogLevel)}, as {settings.LogFormat.ToString().ToLowerInvariant()}";
+        }
+
+        if (TraceExport.Collector is { } traces)
+        {
+            yield return $"traces      to {traces}";
+        }
+
+        if (settings.Replication.Runtime.Time is OffsetTimeProvider clock)
+        {
+            yield return $"clock       offset from {Path.GetFullPath(clock.OffsetFile)}, for tests";
+        }
+    }
+
+    private static IEnumerable<string> DescribeLocation(NodeSettings settings, ClusterTopology topology)
+    {
+        var location = settings.Location;
+
+        // Without data, a node that joins cannot know the master yet.
+        var knowsMaster = topology.ClusterId != Guid.Empty || (settings.Join.Count == 0 && !settings.IsRebuilding);
+        yield return settings.IsReadReplica
+            ? $"role        read replica{(settings.Upstream is { } upstream ? $" behind node {upstream}" : "")}, never votes"
+        : !knowsMaster ? "role        node; it votes when it has caught up"
+        : topology.Master == location.Id ? "role        master"
+        : $"role        node; the master is node {topology.Master}";
+        yield return $"listening   {location.Host}:{location.Port}{(settings.HasTls ? ", with TLS" : "")}";
+        foreach (var (node, address) in location.Addresses.OrderBy(a => a.Key))
+        {
+            yield return $"node {node, -6} {address.GetLeftPart(UriPartial.Authority)}{(node == location.Id ? " (this one)" : "")}";
+        }
+
+        if (location.Seeds.Count > 0)
+        {
+            yield return $"discovery   {string.Join(", ", location.Seeds.Select(s => s.Authority))}";
+        }
+
+        if (settings.StatefulSet is { } set)
+        {
+            yield return $"kubernetes  StatefulSet {set.Name}";
+        }
+
+        if (settings.Join.Count > 0)
+        {
+            yield return $"joining     {string.Join(", ", settings.Join)}";
+        }
+
+        yield return $"data        {Path.GetFullPath(location.DataFolder)}";
+    }
+
+    /// <summary>Secrets are not shown, only their source.</summary>
+    private static IEnumerable<string> DescribeSecurity(NodeSettings settings, TokenSet? tokens, AccessMode mode)
     {
         var (location, secrets) = (settings.Location, settings.Secrets);
-        yield return $"DistDb {BuildVersion.Current}, node {location.Id} of {location.Nodes.Count}; SQLite {node.Databases.SqliteVersion}";
-        foreach (var line in settings.Describe())
+        yield return $"secret      {secrets.ClusterSecretSource}";
+        if (secrets.InitialTokenSource is { } source)
+        {
+            yield return $"token       {source}";
+        }
+
+        foreach (var line in settings.Tls.Describe())
         {
             yield return line;
         }
@@ -95,7 +171,7 @@ internal static partial class StartupBanner
         {
             AccessMode.Open or AccessMode.Unknown =>
                 "open        the cluster has no tokens, so all users of this machine can read and write",
-            AccessMode.ByToken => $"clients     token required; the cluster has {node.Tokens.Current!.All.Count}",
+            AccessMode.ByToken => $"clients     token required; the cluster has {tokens!.All.Count}",
             _ when secrets.IsTokenGenerated => "clients     token required; if the cluster has none, a new one is printed",
             _ when secrets.InitialToken is not null =>
                 "clients     token required; if the cluster has none, the one in the settings is added as \"initial\"",
@@ -104,7 +180,7 @@ internal static partial class StartupBanner
         if (
             mode == AccessMode.ByToken
             && secrets is { InitialToken: { } given, IsTokenGenerated: false }
-            && node.Tokens.Current!.Find(BearerToken.HashOf(given)) is null
+            && tokens!.Find(BearerToken.HashOf(given)) is null
         )
         {
             yield return $"ignored     the token in {secrets.InitialTokenSource}: the cluster has other tokens";
@@ -142,5 +218,4 @@ internal static partial class StartupBanner
         Message = "Call AddDistDb before any use of SQLite. Now statements have no limits of memory and stack, and file locks can be lost."
     )]
     private static partial void LogUnlimited(ILogger logger);
-
 }

@@ -1,3 +1,6 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Backups;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Offline;
 
 namespace DistDb.Hosting;
@@ -78,13 +81,13 @@ public sealed class DistDbOptions
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Maximum duration of a transaction of this application, without the time of its statements. Default: 10 minutes.</summary>
-    public TimeSpan TransactionLifetime { get; set; } = TimeSpan.FromMinutes(10);
+    public TimeSpan TransactionLifetime { get; set; } = new TransactionLimits().Lifetime;
 
     /// <summary>How long writes wait for a transaction of a client that does not show that it is alive. Default: 30 s.</summary>
-    public TimeSpan TransactionTimeout { get; set; } = TimeSpan.FromSeconds(30);
+    public TimeSpan TransactionTimeout { get; set; } = new TransactionLimits().Timeout;
 
     /// <summary>How long writes wait for a transaction whose client sends nothing, not even a sign of life. Default: 5 s.</summary>
-    public TimeSpan TransactionIdle { get; set; } = TimeSpan.FromSeconds(5);
+    public TimeSpan TransactionIdle { get; set; } = new TransactionLimits().Idle;
 
     /// <summary>A folder with SQLite extensions to load. All nodes need the same files. Default: none.</summary>
     public string? Extensions { get; set; }
@@ -96,10 +99,10 @@ public sealed class DistDbOptions
     public string? BackupTo { get; set; }
 
     /// <summary>The interval of scheduled backups, counted from the newest existing one. Default: 1 h.</summary>
-    public TimeSpan BackupEvery { get; set; } = TimeSpan.FromHours(1);
+    public TimeSpan BackupEvery { get; set; } = BackupScheduleOptions.DefaultInterval;
 
     /// <summary>The number of scheduled backups to keep; older ones are deleted. Default: 24.</summary>
-    public int BackupKeep { get; set; } = 24;
+    public int BackupKeep { get; set; } = BackupScheduleOptions.DefaultKeptCount;
 
     /// <summary>The age at which scheduled backups are deleted, except the newest. Default: no limit.</summary>
     public TimeSpan? BackupKeepAge { get; set; }
@@ -114,7 +117,7 @@ public sealed class DistDbOptions
     public string? Archive { get; set; }
 
     /// <summary>The maximum time until a committed write is in the archive. Default: 1 min.</summary>
-    public TimeSpan ArchiveEvery { get; set; } = TimeSpan.FromMinutes(1);
+    public TimeSpan ArchiveEvery { get; set; } = LogArchiveOptions.DefaultInterval;
 
     /// <summary>Whether archive files that end before the oldest scheduled backup are deleted. Default: false.</summary>
     public bool ArchivePrune { get; set; }

@@ -9,6 +9,8 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Encryption;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Storage;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Tls;
@@ -49,15 +51,7 @@ internal static class SettingsFactory
             );
         }
 
-        RequireTimeout(options.RequestTimeout, nameof(options.RequestTimeout));
-        RequireTimeout(options.TransactionLifetime, nameof(options.TransactionLifetime));
-        RequireTimeout(options.TransactionTimeout, nameof(options.TransactionTimeout));
-        RequireTimeout(options.TransactionIdle, nameof(options.TransactionIdle));
-        if (options.MaxOutboxBytes < 1)
-        {
-            throw new ArgumentException($"{nameof(options.MaxOutboxBytes)} is {options.MaxOutboxBytes}; it must be at least 1.");
-        }
-
+        var replication = ReadReplication(options);
         IList<string> nodes = OpensPort(options) ? options.Nodes : [DefaultAddress];
         if (nodes.Count > NodeLocation.NodeCountMax + 1)
         {
@@ -129,17 +123,8 @@ internal static class SettingsFactory
             IsReadReplica = options.ReadReplica,
             IsRebuilding = false,
             Tls = LoadTls(options, self),
-            Replication = new()
+            Replication = replication with
             {
-                SchemaPolicy = SchemaPolicy.Forward,
-                RequestTimeout = options.RequestTimeout,
-                Transactions = new()
-                {
-                    Lifetime = options.TransactionLifetime,
-                    Timeout = options.TransactionTimeout,
-                    Idle = options.TransactionIdle,
-                },
-                Offline = new() { OutboxBytesMax = options.MaxOutboxBytes, ContinuesAfterConflict = options.ContinueAfterConflict },
                 Log = new() { Archive = ReadArchive(options, keys, location) },
                 StartsFromBackup = restore is not null,
             },
@@ -164,6 +149,42 @@ internal static class SettingsFactory
         };
     }
 
+    private static ReplicationOptions ReadReplication(DistDbOptions options)
+    {
+        var replication = new ReplicationOptions
+        {
+            SchemaPolicy = SchemaPolicy.Forward,
+            RequestTimeout = options.RequestTimeout,
+            Transactions = new()
+            {
+                Lifetime = options.TransactionLifetime,
+                Timeout = options.TransactionTimeout,
+                Idle = options.TransactionIdle,
+            },
+            Offline = new()
+            {
+                // Applications use long.MaxValue for "no limit".
+                OutboxBytesMax = Math.Min(options.MaxOutboxBytes, OfflineOptions.OutboxBytesLimit),
+                ContinuesAfterConflict = options.ContinueAfterConflict,
+            },
+        };
+        foreach (var setting in ReplicationOptions.Definitions.All)
+        {
+            setting.Check(replication, PropertyOf(setting.Option));
+        }
+
+        return replication;
+    }
+
+    /// <summary>The property of <see cref="DistDbOptions"/> that an option of the command line has, for error messages.</summary>
+    private static string PropertyOf(string option) =>
+        option switch
+        {
+            "--timeout" => nameof(DistDbOptions.RequestTimeout),
+            "--max-outbox" => nameof(DistDbOptions.MaxOutboxBytes),
+            _ => string.Concat(option.Split('-', StringSplitOptions.RemoveEmptyEntries).Select(w => char.ToUpperInvariant(w[0]) + w[1..])),
+        };
+
     private static BackupScheduleOptions? ReadBackups(DistDbOptions options, BackupKeys? keys)
     {
         if (options.ArchivePrune && (string.IsNullOrEmpty(options.BackupTo) || string.IsNullOrEmpty(options.Archive)))
@@ -171,17 +192,13 @@ internal static class SettingsFactory
             throw new ArgumentException("ArchivePrune requires BackupTo and Archive.");
         }
 
-        if (options.BackupKeep < 1)
-        {
-            throw new ArgumentException($"BackupKeep is {options.BackupKeep}; it must be at least 1.");
-        }
-
-        var every = InRange(options.BackupEvery, nameof(options.BackupEvery), TimeSpan.FromSeconds(1), TimeSpan.FromDays(365));
+        var kept = BackupScheduleOptions.KeptCounts.Require(nameof(options.BackupKeep), options.BackupKeep);
+        var every = BackupScheduleOptions.Intervals.Require(nameof(options.BackupEvery), options.BackupEvery);
         return options.BackupTo is { Length: > 0 } target
-            ? new(BackupLocations.CheckFolder(nameof(options.BackupTo), target), every, options.BackupKeep)
+            ? new(BackupLocations.CheckFolder(nameof(options.BackupTo), target), every, kept)
             {
                 KeptAge = options.BackupKeepAge is { } age
-                    ? InRange(age, nameof(options.BackupKeepAge), TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500))
+                    ? BackupScheduleOptions.KeptAges.Require(nameof(options.BackupKeepAge), age)
                     : null,
                 Keys = keys,
                 PrunesArchive = options.ArchivePrune,
@@ -193,7 +210,7 @@ internal static class SettingsFactory
         options.Archive is { Length: > 0 } target
             ? BackupLocations.CreateArchive(
                 BackupLocations.CheckFolder(nameof(options.Archive), target),
-                InRange(options.ArchiveEvery, nameof(options.ArchiveEvery), TimeSpan.FromSeconds(1), TimeSpan.FromDays(1)),
+                LogArchiveOptions.Intervals.Require(nameof(options.ArchiveEvery), options.ArchiveEvery),
                 keys,
                 location
             )
@@ -230,12 +247,6 @@ internal static class SettingsFactory
 
         static string? FullPath(string? path) => path is null ? null : Path.GetFullPath(path);
     }
-
-    private static void RequireTimeout(TimeSpan timeout, string option) =>
-        InRange(timeout, option, TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1));
-
-    private static TimeSpan InRange(TimeSpan time, string option, TimeSpan min, TimeSpan max) =>
-        time >= min && time <= max ? time : throw new ArgumentException($"{option} is {time}; it must be from {min} to {max}.");
 
     private static Uri ParseAddress(string text, string option) =>
         Uri.TryCreate(text, UriKind.Absolute, out var address)

@@ -1,5 +1,6 @@
 using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
+using DistDb.Node.Settings;
 
 namespace DistDb.Node.Archive;
 
@@ -9,6 +10,11 @@ namespace DistDb.Node.Archive;
 /// segments can be recovered.</param>
 internal sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
 {
+    public static TimeSpan DefaultInterval { get; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>The valid values of <see cref="Interval"/>.</summary>
+    public static SettingValues<TimeSpan> Intervals { get; } = SettingValues.Duration(TimeSpan.FromSeconds(1), TimeSpan.FromDays(1));
+
     /// <summary>
     /// The archive, if it is in an object store. The folder then only contains segments that are not uploaded yet, and the newest one.
     /// Default null.

@@ -1,6 +1,6 @@
-using System.ComponentModel.DataAnnotations;
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
+using DistDb.Node.Settings;
 
 namespace DistDb.Node.Database;
 
@@ -46,7 +46,6 @@ internal sealed record DatabaseOptions
     /// Maximum bytes of a row, and of a result that is held in memory: that of <c>RETURNING</c>, or of a query with a row limit. Default 64
     /// MiB, which a small machine can hold several times.
     /// </summary>
-    [Range(1024, 1024 * 1024 * 1024)]
     public long ResultBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>Maximum bytes of each database, if this node is the leader. Default 0, for no limit.</summary>
@@ -81,14 +80,12 @@ internal sealed record DatabaseOptions
     public SqliteExtensions Extensions { get; init; } = SqliteExtensions.None;
 
     /// <summary>Prepared statements that each connection keeps. Default 256; applications usually have fewer.</summary>
-    [Range(1, 10_000)]
     public int StatementCacheSize { get; init; } = 256;
 
     /// <summary>
     /// Maximum number of concurrent queries of a token, and in a database. Default: twice the number of cores, so that queries that wait
     /// for the disk leave no core idle; at least 4, so that a long query does not block others.
     /// </summary>
-    [Range(1, 1024)]
     public int ReaderCount
     {
         get;
@@ -118,7 +115,6 @@ internal sealed record DatabaseOptions
     /// Maximum number of open databases; fewer if they exceed <see cref="FileHandlesMax"/> or <see cref="OpenMemoryBytesMax"/>. The least
     /// recently used are closed first. Opening one takes as long as ten writes, so the default is what fits into those two limits.
     /// </summary>
-    [Range(2, 100_000)]
     public int OpenDatabasesMax { get; init; } =
         (int)
             Math.Clamp(
@@ -130,11 +126,65 @@ internal sealed record DatabaseOptions
     /// <summary>
     /// Maximum share of free pages in a file, in percent. If there are more, they are returned to the operating system. 100 disables this.
     /// </summary>
-    [Range(0, 100)]
     public int FreePercentMax { get; init; } = 30;
 
     /// <summary>Databases are closed if <see cref="FileHandles.Count"/> is higher than this.</summary>
     public long FileHandlesMax { get; init; } = FileHandles.DatabasesMax;
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<DatabaseOptions> Definitions { get; } =
+        new SettingList<DatabaseOptions>()
+            .Add(
+                "--max-result",
+                SettingGroup.Limits,
+                "Maximum size in bytes of a query's row, and of the result of a write or of a query with \"max_rows\".",
+                SettingValues.Bytes(1 << 10, 1 << 30),
+                options => options.ResultBytesMax,
+                (options, value) => options with { ResultBytesMax = value }
+            )
+            .Add(
+                "--max-database",
+                SettingGroup.Limits,
+                "Maximum size in bytes of each database; 0 for no limit. The leader's setting applies.",
+                SettingValues.Bytes(1 << 20, 1L << 44, zeroMeans: "no limit"),
+                options => options.DatabaseBytesMax,
+                (options, value) => options with { DatabaseBytesMax = value },
+                isCommon: true
+            )
+            .Add(
+                "--statement-memory",
+                SettingGroup.Limits,
+                "Maximum bytes of memory for compiling and executing a statement.",
+                SettingValues.Bytes(StatementMemoryBytesMin),
+                options => options.StatementMemoryBytesMax,
+                (options, value) => options with { StatementMemoryBytesMax = value }
+            )
+            .Add(
+                "--readers",
+                SettingGroup.Advanced,
+                "Maximum number of concurrent queries of a token or database; others wait. Default: twice the number of cores, "
+                    + "at least 4.",
+                SettingValues.Count(1, 1024),
+                options => options.ReaderCount,
+                (options, value) => options with { ReaderCount = value }
+            )
+            .Add(
+                "--open-databases",
+                SettingGroup.Advanced,
+                "Maximum number of open databases; others are opened when they are used. Default: what fits into the memory "
+                    + "and file handles.",
+                SettingValues.Count(2, 100_000),
+                options => options.OpenDatabasesMax,
+                (options, value) => options with { OpenDatabasesMax = value }
+            )
+            .Add(
+                "--compact-when",
+                SettingGroup.Advanced,
+                "Make a database file smaller if more than this percentage of it is unused. 100% disables it.",
+                SettingValues.Percent,
+                options => options.FreePercentMax,
+                (options, value) => options with { FreePercentMax = value }
+            );
 
     /// <summary>
     /// Databases are closed if SQLite uses more memory than this: a fifth of what the machine or container gives the process. Most of it
@@ -153,6 +203,9 @@ internal sealed record DatabaseOptions
 
     /// <summary>How many queries can use all of their memory at the same time. With a share of one half, a database has two.</summary>
     private const int LargestQueriesMax = 4;
+
+    /// <summary>A writer's cache alone has 8 MiB.</summary>
+    private const long StatementMemoryBytesMin = 16 << 20;
 
     private const long DefaultStatementMemoryBytes = 2L * ValueBytesMax;
 

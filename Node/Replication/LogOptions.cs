@@ -1,4 +1,5 @@
 using DistDb.Node.Archive;
+using DistDb.Node.Settings;
 using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
@@ -29,6 +30,27 @@ internal sealed record LogOptions
     /// 1000, so that the cost per entry is small.
     /// </summary>
     public int CheckpointEntries { get; init; } = 1000;
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<LogOptions> Definitions { get; } =
+        new SettingList<LogOptions>()
+            .Add(
+                "--log-tail",
+                SettingGroup.Advanced,
+                "The most log entries kept for nodes that were offline; a node that needs older ones copies the databases that "
+                    + "have changed.",
+                SettingValues.Count(1),
+                options => options.TailEntriesMax,
+                (options, value) => options with { TailEntriesMax = value }
+            )
+            .Add(
+                "--log-tail-bytes",
+                SettingGroup.Advanced,
+                "The most bytes of those entries. Within both limits, the log keeps a tenth of the databases' size, and at least 16 MiB.",
+                SettingValues.Bytes(1),
+                options => options.TailBytesMax,
+                (options, value) => options with { TailBytesMax = value }
+            );
 
     /// <summary>Do that also when the log has grown by this many bytes. A thousand entries of an import would take gigabytes.</summary>
     public const long CheckpointBytes = 32 << 20;

@@ -1,3 +1,5 @@
+using DistDb.Node.Settings;
+
 namespace DistDb.Node.Replication;
 
 /// <summary>When the cluster checks its data and replaces failed members.</summary>
@@ -30,4 +32,43 @@ internal sealed record MaintenanceOptions
     /// for never. Default zero, because a removed node must join again.
     /// </summary>
     public TimeSpan RemoveDeadAfter { get; init; }
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<MaintenanceOptions> Definitions { get; } =
+        new SettingList<MaintenanceOptions>()
+            .Add(
+                "--verify-every",
+                SettingGroup.Replication,
+                "Interval for comparing the changed databases of all nodes, such as 1h or 30m; 0 to disable it, also after a start.",
+                SettingValues.Interval(TimeSpan.FromSeconds(1)),
+                options => options.VerifyInterval,
+                (options, value) => options with { VerifyInterval = value }
+            )
+            .Add(
+                "--scrub-every",
+                SettingGroup.Advanced,
+                "Period within which the comparisons of --verify-every also read all unchanged databases and check all "
+                    + "indexes; 0 to disable it.",
+                SettingValues.Interval(TimeSpan.FromSeconds(1)),
+                options => options.ScrubInterval,
+                (options, value) => options with { ScrubInterval = value }
+            )
+            .Add(
+                "--analyze-every",
+                SettingGroup.Replication,
+                "Interval for updating the statistics of tables that have grown or shrunk much (ANALYZE), for better query "
+                    + "plans; 0 to disable it.",
+                SettingValues.Interval(TimeSpan.FromSeconds(1)),
+                options => options.AnalyzeInterval,
+                (options, value) => options with { AnalyzeInterval = value }
+            )
+            .Add(
+                "--remove-dead-after",
+                SettingGroup.Replication,
+                "Remove nodes that have not responded for this long, such as 1h, but keep three voters and the master.",
+                SettingValues.Interval(TimeSpan.FromSeconds(10)),
+                options => options.RemoveDeadAfter,
+                (options, value) => options with { RemoveDeadAfter = value },
+                isCommon: true
+            );
 }

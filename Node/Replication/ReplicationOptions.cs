@@ -3,6 +3,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Offline;
+using DistDb.Node.Settings;
 
 namespace DistDb.Node.Replication;
 
@@ -52,4 +53,45 @@ internal sealed record ReplicationOptions
 
     /// <summary>The threads, clock, random numbers and disk syncs of the node. Default: the machine's.</summary>
     public NodeRuntime Runtime { get; init; } = NodeRuntime.Machine;
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<ReplicationOptions> Definitions { get; } =
+        new SettingList<ReplicationOptions>()
+            .Add(
+                "--timeout",
+                SettingGroup.Limits,
+                "Time limit for a request, such as 10s or 500ms.",
+                SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
+                options => options.RequestTimeout,
+                (options, value) => options with { RequestTimeout = value }
+            )
+            .Add(
+                "--max-timeout",
+                SettingGroup.Limits,
+                "Longest time limit that a request with the role schema or admin may ask for.",
+                SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
+                options => options.RequestTimeoutMax,
+                (options, value) => options with { RequestTimeoutMax = value }
+            )
+            .Add(
+                "--schema-changes",
+                SettingGroup.Replication,
+                "Which nodes of a new cluster accept schema changes: master or forward (all). Later, use \"distdb settings\".",
+                SettingValues.Choice<SchemaPolicy>(),
+                options => options.SchemaPolicy,
+                (options, value) => options with { SchemaPolicy = value }
+            )
+            .Include(WriteOptions.Definitions, options => options.Writes, (options, value) => options with { Writes = value })
+            .Include(
+                TransactionLimits.Definitions,
+                options => options.Transactions,
+                (options, value) => options with { Transactions = value }
+            )
+            .Include(OfflineOptions.Definitions, options => options.Offline, (options, value) => options with { Offline = value })
+            .Include(LogOptions.Definitions, options => options.Log, (options, value) => options with { Log = value })
+            .Include(
+                MaintenanceOptions.Definitions,
+                options => options.Maintenance,
+                (options, value) => options with { Maintenance = value }
+            );
 }

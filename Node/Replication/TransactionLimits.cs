@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Settings;
 
 namespace DistDb.Node.Replication;
 
@@ -49,6 +50,34 @@ internal sealed record TransactionLimits
     /// <see cref="Memory"/>, that account ends at about the same size.
     /// </summary>
     public long ResultBytesMax { get; init; } = 63 << 20;
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<TransactionLimits> Definitions { get; } =
+        new SettingList<TransactionLimits>()
+            .Add(
+                "--transaction-idle",
+                SettingGroup.Replication,
+                "Roll back a transaction that others wait for if its client is idle for this long.",
+                SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
+                options => options.Idle,
+                (options, value) => options with { Idle = value }
+            )
+            .Add(
+                "--transaction-timeout",
+                SettingGroup.Replication,
+                "Roll back a transaction that others wait for at this age, unless its client shows that it is alive.",
+                SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
+                options => options.Timeout,
+                (options, value) => options with { Timeout = value }
+            )
+            .Add(
+                "--transaction-lifetime",
+                SettingGroup.Replication,
+                "Roll back a transaction at this age even if its client is alive, or no other client waits for it.",
+                SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
+                options => options.Lifetime,
+                (options, value) => options with { Lifetime = value }
+            );
 
     /// <summary>The memory for what transactions keep between their requests. A node uses the same as for its requests.</summary>
     internal MemoryBudget Memory { get; init; } = new(MemoryBudget.DefaultBytesMax);

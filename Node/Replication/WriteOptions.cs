@@ -1,3 +1,5 @@
+using DistDb.Node.Settings;
+
 namespace DistDb.Node.Replication;
 
 /// <summary>Limits of waiting writes and of their batches, and what a write records.</summary>
@@ -53,4 +55,60 @@ internal sealed record WriteOptions
     /// Whether this node records its clients' queries in the query history. Each one is an additional small write. Default false.
     /// </summary>
     public bool RecordsReads { get; init; }
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<WriteOptions> Definitions { get; } =
+        new SettingList<WriteOptions>()
+            .Add(
+                "--max-pending",
+                SettingGroup.Advanced,
+                "Maximum number of pending writes; others are rejected as \"overloaded\".",
+                SettingValues.Count(1, 100_000_000),
+                options => options.PendingWritesMax,
+                (options, value) => options with { PendingWritesMax = value }
+            )
+            .Add(
+                "--max-pending-bytes",
+                SettingGroup.Advanced,
+                "Maximum size of all pending writes in bytes.",
+                SettingValues.Bytes(1, 1L << 40),
+                options => options.PendingBytesMax,
+                (options, value) => options with { PendingBytesMax = value }
+            )
+            .Add(
+                "--history",
+                SettingGroup.History,
+                "Number of rows in the query history (database history_query); \"on\" for the default, \"off\" to disable it. The "
+                    + "leader's setting applies.",
+                SettingValues.RowsOrOff(new WriteOptions().HistoryRowsMax),
+                options => options.HistoryRowsMax,
+                (options, value) => options with { HistoryRowsMax = value },
+                isCommon: true
+            )
+            .Add(
+                "--history-age",
+                SettingGroup.History,
+                "Maximum age of the rows in the query history, such as 30d or 12h.",
+                SettingValues.Duration(TimeSpan.FromSeconds(1), TimeSpan.FromDays(36500)),
+                options => options.HistoryAgeMax,
+                (options, value) => options with { HistoryAgeMax = value },
+                isCommon: true
+            )
+            .Add(
+                "--changes-bytes",
+                SettingGroup.History,
+                "Size in bytes of the change feed of each database (GET /changes); 0 to disable it. The leader's setting applies.",
+                SettingValues.Bytes(1 << 20, 1L << 40, zeroMeans: "no change feed"),
+                options => options.ChangesBytesMax,
+                (options, value) => options with { ChangesBytesMax = value },
+                isCommon: true
+            )
+            .Add(
+                "--log-reads",
+                SettingGroup.History,
+                "Also record this node's reads in the query history, in batches.",
+                SettingValues.Switch,
+                options => options.RecordsReads,
+                (options, value) => options with { RecordsReads = value }
+            );
 }

@@ -3,15 +3,13 @@ using DistDb.Master;
 using DistDb.Node;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
+using DistDb.Node.Settings;
 
 namespace DistDb.Tools.NodeCommands;
 
 /// <summary>The options for scheduled backups, the log archive, and the start from a backup.</summary>
 internal sealed class BackupOptionGroup
 {
-    private const string DefaultBackupEvery = "1h";
-    private const string DefaultArchiveEvery = "1m";
-
     private readonly Option<string> _backupFolder = SettingOption.Create(
         "--backup-to",
         "",
@@ -21,12 +19,13 @@ internal sealed class BackupOptionGroup
     private readonly Option<string> _backupEvery = SettingOption.Create(
         "--backup-every",
         "",
-        $"Backup interval, such as 1h or 30m, counted from the newest existing backup. Default: {DefaultBackupEvery}."
+        "Backup interval, such as 1h or 30m, counted from the newest existing backup. "
+            + $"Default: {Units.DurationOption(BackupScheduleOptions.DefaultInterval)}."
     );
 
     private readonly Option<int> _backupKeep = SettingOption.Create(
         "--backup-keep",
-        24,
+        BackupScheduleOptions.DefaultKeptCount,
         "Number of scheduled backups to keep; older ones are deleted."
     );
 
@@ -45,7 +44,8 @@ internal sealed class BackupOptionGroup
     private readonly Option<string> _archiveEvery = SettingOption.Create(
         "--archive-every",
         "",
-        $"Maximum delay until a committed entry is archived, such as 10s or 5m. Default: {DefaultArchiveEvery}."
+        "Maximum delay until a committed entry is archived, such as 10s or 5m. "
+            + $"Default: {Units.DurationOption(LogArchiveOptions.DefaultInterval)}."
     );
 
     private readonly Option<bool> _archivePrune = SettingOption.Create(
@@ -108,12 +108,7 @@ internal sealed class BackupOptionGroup
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public BackupScheduleOptions? ReadBackups(ParseResult parsed)
     {
-        var kept = parsed.GetValue(_backupKeep);
-        if (kept < 1)
-        {
-            throw new SettingsException($"--backup-keep is {kept}; it must be at least 1.");
-        }
-
+        var kept = BackupScheduleOptions.KeptCounts.Require(_backupKeep.Name, parsed.GetValue(_backupKeep));
         var prunes = parsed.GetValue(_archivePrune);
         if (prunes && (parsed.GetValue(_backupFolder) is "" || parsed.GetValue(_archiveFolder) is ""))
         {
@@ -121,14 +116,21 @@ internal sealed class BackupOptionGroup
         }
 
         return
-            ReadFolder(parsed, _backupFolder, _backupEvery, "the backups", DefaultBackupEvery, TimeSpan.FromDays(365))
+            ReadFolder(
+                parsed,
+                _backupFolder,
+                _backupEvery,
+                "the backups",
+                BackupScheduleOptions.DefaultInterval,
+                BackupScheduleOptions.Intervals
+            )
                 is var (folder, interval)
             ? new(folder, interval, kept)
             {
                 PrunesArchive = prunes,
                 Keys = _keys.Read(parsed),
                 KeptAge = parsed.GetValue(_backupKeepAge) is { Length: > 0 } age
-                    ? Duration.Parse(_backupKeepAge.Name, age, TimeSpan.FromMinutes(1), TimeSpan.FromDays(36500))
+                    ? BackupScheduleOptions.KeptAges.Read(_backupKeepAge.Name, age)
                     : null,
             }
             : null;
@@ -138,7 +140,7 @@ internal sealed class BackupOptionGroup
     /// <param name="location">The node's location, where files wait for their upload.</param>
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location) =>
-        ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", DefaultArchiveEvery, TimeSpan.FromDays(1))
+        ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", LogArchiveOptions.DefaultInterval, LogArchiveOptions.Intervals)
             is var (folder, interval)
             ? BackupLocations.CreateArchive(folder, interval, _keys.Read(parsed), location)
             : null;
@@ -149,8 +151,8 @@ internal sealed class BackupOptionGroup
         Option<string> folderOption,
         Option<string> everyOption,
         string what,
-        string defaultEvery,
-        TimeSpan intervalMax
+        TimeSpan standard,
+        SettingValues<TimeSpan> intervals
     )
     {
         var (folder, every) = (parsed.GetValue(folderOption)!, parsed.GetValue(everyOption)!);
@@ -163,7 +165,7 @@ internal sealed class BackupOptionGroup
                 );
         }
 
-        var interval = Duration.Parse(everyOption.Name, every.Length == 0 ? defaultEvery : every, TimeSpan.FromSeconds(1), intervalMax);
+        var interval = every.Length == 0 ? standard : intervals.Read(everyOption.Name, every);
         return (BackupLocations.CheckFolder(folderOption.Name, folder), interval);
     }
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using DistDb.Node;
 using DistDb.Node.Raft;
+using DistDb.Node.Settings;
 
 namespace DistDb.Tools.NodeCommands;
 
@@ -11,11 +12,8 @@ internal sealed class NodeOptions
     private readonly JoinOptionGroup _join = new();
     private readonly SecretOptionGroup _secrets = new();
     private readonly TlsOptionGroup _tls = new();
-    private readonly RequestOptionGroup _requests = new();
-    private readonly DatabaseOptionGroup _database = new();
-    private readonly ReplicationOptionGroup _replication = new();
+    private readonly TuningOptionGroup _tuning = new();
     private readonly BackupOptionGroup _backups = new();
-    private readonly HistoryOptionGroup _history = new();
     private readonly LogOptionGroup _log = new();
 
     public void AddTo(Command command)
@@ -26,11 +24,12 @@ internal sealed class NodeOptions
         }
 
         command.Add("Security", _secrets.All.Concat(_tls.All));
-        command.Add("Limits", _requests.All.Concat(_database.All));
-        command.Add("Replication", _replication.All);
+        command.Add("Limits", _tuning.Of(SettingGroup.Limits));
+        command.Add("Replication", _tuning.Of(SettingGroup.Replication));
         command.Add("Backups and archive", _backups.All);
-        command.Add("Query history and change feed", _history.All);
+        command.Add("Query history and change feed", _tuning.Of(SettingGroup.History));
         command.Add("Logging", _log.All);
+        command.Add("Advanced", _tuning.Of(SettingGroup.Advanced));
     }
 
     /// <inheritdoc cref="LocationOptionGroup.HasSeeds"/>
@@ -43,11 +42,9 @@ internal sealed class NodeOptions
         var tlsFiles = _tls.ReadFiles(parsed);
         var location = _location.Read(parsed, id, nodeCount, TlsOptionGroup.SchemeOf(tlsFiles));
         var tls = TlsOptionGroup.Load(tlsFiles, location);
-        var (http, replication) = _requests.Read(parsed);
-        var database = _database.Read(parsed, replication.RequestTimeout);
-        replication = _replication.Apply(parsed, replication);
+        var (http, replication, database) = _tuning.Read(parsed);
         var restore = _backups.ReadRestore(parsed);
-        replication = _history.Apply(parsed, replication) with
+        replication = replication with
         {
             Log = replication.Log with { Archive = _backups.ReadArchive(parsed, location) },
             StartsFromBackup = restore is not null,

@@ -1,4 +1,5 @@
 using DistDb.Node.Database;
+using DistDb.Node.Settings;
 
 namespace DistDb.Node.Api.Pipeline;
 
@@ -14,18 +15,72 @@ internal sealed record HttpLimits
     /// <summary>Maximum number of client connections. Default 10,000.</summary>
     public int ConnectionsMax { get; init; } = 10_000;
 
-    /// <summary>
-    /// Maximum number of connections from one address, except from this machine. Default, and if set to 0: half of
-    /// <see cref="ConnectionsMax"/>.
-    /// </summary>
-    public int ConnectionsPerAddressMax
-    {
-        get => field > 0 ? field : Math.Max(1, ConnectionsMax / 2);
-        init;
-    }
+    /// <summary>Maximum number of connections from one address, except from this machine. Default 0, for half of all.</summary>
+    public int ConnectionsPerAddressMax { get; init; }
+
+    /// <summary>The number that <see cref="ConnectionsPerAddressMax"/> stands for.</summary>
+    public int EffectiveConnectionsPerAddressMax =>
+        ConnectionsPerAddressMax > 0 ? ConnectionsPerAddressMax : Math.Max(1, ConnectionsMax / 2);
 
     /// <summary>
     /// Maximum bytes of memory for requests, their results and open transactions. Default 128 MiB, eight of the largest requests.
     /// </summary>
     public long RequestMemoryBytes { get; init; } = MemoryBudget.DefaultBytesMax;
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<HttpLimits> Definitions { get; } =
+        new SettingList<HttpLimits>()
+            .Add(
+                "--max-body",
+                SettingGroup.Limits,
+                "Maximum size of a request body in bytes.",
+                SettingValues.Bytes(1 << 10, 64 << 20),
+                options => options.BodyBytesMax,
+                (options, value) => options with { BodyBytesMax = value }
+            )
+            .Add(
+                "--max-requests",
+                SettingGroup.Limits,
+                "Maximum number of concurrent requests; others are rejected as \"overloaded\".",
+                SettingValues.Count(1),
+                options => options.RequestsMax,
+                (options, value) => options with { RequestsMax = value }
+            )
+            .Add(
+                "--max-connections",
+                SettingGroup.Limits,
+                "Maximum number of client connections; requests on others are rejected as \"overloaded\".",
+                SettingValues.Count(1, 100_000_000),
+                options => options.ConnectionsMax,
+                (options, value) => options with { ConnectionsMax = value }
+            )
+            .Add(
+                "--max-connections-per-address",
+                SettingGroup.Limits,
+                "Maximum number of client connections from one address, except loopback. 0 for half of --max-connections.",
+                SettingValues.Count(0),
+                options => options.ConnectionsPerAddressMax,
+                (options, value) => options with { ConnectionsPerAddressMax = value }
+            )
+            .Add(
+                "--request-memory",
+                SettingGroup.Limits,
+                "Memory limit in bytes for requests, their results and open transactions; those beyond it are rejected as \"overloaded\".",
+                SettingValues.Bytes(2 << 10, 1L << 40),
+                options => options.RequestMemoryBytes,
+                (options, value) => options with { RequestMemoryBytes = value }
+            );
+
+    /// <summary>Checks what the range of a single setting cannot.</summary>
+    /// <exception cref="SettingsException">The limits do not fit together.</exception>
+    public void Check()
+    {
+        if (RequestMemoryBytes / 2 < BodyBytesMax)
+        {
+            throw new SettingsException(
+                $"--request-memory is {RequestMemoryBytes}; it must be at least twice --max-body, which is {BodyBytesMax}, "
+                    + "or one large request would displace those of all other clients."
+            );
+        }
+    }
 }

@@ -1,8 +1,13 @@
+using DistDb.Node.Settings;
+
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>The limits of a node's outbox, and when it is used.</summary>
 internal sealed record OfflineOptions
 {
+    /// <summary>The highest <see cref="OutboxBytesMax"/>. The node adds to that limit, which must not overflow.</summary>
+    public const long OutboxBytesLimit = 1L << 40;
+
     /// <summary>Maximum size of the outbox, which is also in memory. Default 128 MiB, about 150,000 small writes.</summary>
     public long OutboxBytesMax { get; init; } = 128 << 20;
 
@@ -20,4 +25,24 @@ internal sealed record OfflineOptions
 
     /// <summary>Maximum number of writes that are submitted together. Default 512; each batch takes two round trips.</summary>
     public int BatchWritesMax { get; init; } = 512;
+
+    /// <summary>The properties that operators can set.</summary>
+    public static SettingList<OfflineOptions> Definitions { get; } =
+        new SettingList<OfflineOptions>()
+            .Add(
+                "--max-outbox",
+                SettingGroup.Limits,
+                "Maximum size in bytes of the offline writes that wait on this node.",
+                SettingValues.Bytes(1, OutboxBytesLimit),
+                options => options.OutboxBytesMax,
+                (options, value) => options with { OutboxBytesMax = value }
+            )
+            .Add(
+                "--continue-after-conflict",
+                SettingGroup.Limits,
+                "Submit later offline writes to a database although an earlier one is a conflict.",
+                SettingValues.Switch,
+                options => options.ContinuesAfterConflict,
+                (options, value) => options with { ContinuesAfterConflict = value }
+            );
 }

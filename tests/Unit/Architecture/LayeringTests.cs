@@ -28,6 +28,7 @@ public sealed partial class LayeringTests
         "Node/Encryption",
         "Node/ObjectStorage",
         "Node/Api",
+        "Node/Settings",
     ];
 
     /// <summary>The other folders that each folder may use. New folders must be added here.</summary>
@@ -39,6 +40,7 @@ public sealed partial class LayeringTests
         ["Node/Platform"] = [],
         ["Node/Disk"] = ["Node/Platform"],
         ["Node/Raft"] = [],
+        ["Node/Settings"] = [],
         ["Node/Commands"] = [],
 
         // From Database only the helpers for files.
@@ -46,9 +48,10 @@ public sealed partial class LayeringTests
         ["Node/Telemetry"] = [],
         ["Node/Tls"] = ["Node/Platform"],
         ["Node/Transport"] = ["Node/Platform", "Node/Disk", "Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],
-        ["Node/Database"] = ["Node/Platform", "Node/Disk", "Node/Commands"],
+        ["Node/Database"] = ["Node/Settings", "Node/Platform", "Node/Disk", "Node/Commands"],
         ["Node/Archive"] =
         [
+            "Node/Settings",
             "Node/Platform",
             "Node/Disk",
             "Node/Raft",
@@ -60,6 +63,7 @@ public sealed partial class LayeringTests
         ],
         ["Node/Replication"] =
         [
+            "Node/Settings",
             "Node/Platform",
             "Node/Disk",
             "Node/Raft",
@@ -82,6 +86,7 @@ public sealed partial class LayeringTests
         ],
         ["Node/Backups"] =
         [
+            "Node/Settings",
             "Node/Platform",
             "Node/Disk",
             "Node/Archive",
@@ -96,6 +101,7 @@ public sealed partial class LayeringTests
         // From Raft only NodeId, LogIndex and Role, which become plain numbers on the wire.
         ["Node/Api"] =
         [
+            "Node/Settings",
             "Master",
             "Node/Platform",
             "Node/Disk",
@@ -162,7 +168,7 @@ public sealed partial class LayeringTests
         ["Node/Replication/Offline"] = ["Writes"],
         ["Node/Replication/Reads"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Offline"],
         ["Node/Replication/Transactions"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Reads"],
-        ["Node/Replication/Status"] = ["Monitoring", "Snapshots", "Consensus", "Members", "Integrity", "Writes", "Transactions"],
+        ["Node/Replication/Status"] = ["Monitoring", "Snapshots", "Consensus", "Members", "Integrity", "Writes", "Offline", "Transactions"],
         ["Node/Replication/Maintenance"] = ["Consensus", "Members", "Integrity", "Writes", "Reads", "Status"],
         ["Node/Replication/Transfers"] = ["Writes", "Reads", "Transactions", "Maintenance"],
     };
@@ -266,7 +272,9 @@ public sealed partial class LayeringTests
             .Should()
             .BeEquivalentTo([.. CountedWriters, .. HarmlessWriters]);
 
-    /// <summary>With the whole node, an endpoint could use anything, and a reader could not tell from its parameters what it does.</summary>
+    /// <summary>
+    /// With the whole node, an endpoint could use anything, and a reader could not tell from its parameters what it does.
+    /// </summary>
     [Fact]
     public void Endpoints_get_parts_of_the_node_and_never_all_of_it() =>
         SourceFiles()

@@ -3,6 +3,7 @@ using System.CommandLine.Parsing;
 using DistDb.Node;
 using DistDb.Node.Commands;
 using DistDb.Node.Telemetry;
+using DistDb.Tests.Support;
 using DistDb.Tools.NodeCommands;
 using Microsoft.Extensions.Logging;
 
@@ -113,6 +114,66 @@ public sealed class NodeOptionsTests : IDisposable
             .Select(option => option.Name)
             .Should()
             .BeEquivalentTo(_cases.Keys.Select(commandLine => commandLine.Split(' ')[0]).Concat(_testedWithProcesses));
+
+    [Fact]
+    public void Every_option_is_documented()
+    {
+        var document = File.ReadAllText(Repository.PathOf("docs/configuration.md"));
+        var names = _command.Options.Where(option => !option.Hidden).Select(option => option.Name);
+        names.Should().HaveCountGreaterThan(30).And.OnlyContain(name => document.Contains($"`{name}`"));
+    }
+
+    [Theory]
+    [InlineData("--max-body 10", "--max-body is 10; it must be from 1 KiB to 64 MiB.")]
+    [InlineData("--max-database 5", "--max-database is 5; it must be 0 (no limit), or from 1 MiB to 16 TiB.")]
+    [InlineData("--statement-memory 1", "--statement-memory is 1; it must be at least 16 MiB.")]
+    [InlineData("--readers -1", "--readers is -1; it must be from 1 to 1,024.")]
+    [InlineData("--max-requests 4294967297", "--max-requests is 4294967297; it must be from 1 to *")]
+    [InlineData("--compact-when 101%", "--compact-when is \"101%\"; it must be from 0% to 100%.")]
+    [InlineData("--remove-dead-after 9s", "--remove-dead-after is \"9s\"; use a duration from 10 s to 365 d with a unit *")]
+    [InlineData("--timeout 99999999999999999999d", "--timeout is *; use a duration from 1 ms to 1 d *")]
+    [InlineData("--schema-changes all", "--schema-changes is \"all\"; it must be master or forward.")]
+    [InlineData("--request-memory 20000000", "--request-memory is 20000000; it must be at least twice --max-body*")]
+    public void An_invalid_value_is_rejected_with_the_valid_ones(string commandLine, string message) =>
+        this.Invoking(_ => Read(commandLine.Split(' '))).Should().Throw<SettingsException>().WithMessage(message);
+
+    [Fact]
+    public void The_limit_of_an_address_follows_that_of_all_connections() =>
+        Read(["--max-connections", "100"]).Http.EffectiveConnectionsPerAddressMax.Should().Be(50);
+
+    [Fact]
+    public void The_banner_shows_only_the_settings_that_differ_from_their_defaults()
+    {
+        StartupBanner.DescribeChanges(Read(["--timeout", "10s"])).Should().NotContain(line => line.StartsWith("setting"));
+
+        var settings = Read("--max-timeout 90m --max-outbox 1610612736 --scrub-every 0 --log-reads".Split(' '));
+
+        StartupBanner
+            .DescribeChanges(settings)
+            .Should()
+            .StartWith([
+                "setting     --max-timeout 90 min (default 6 h)",
+                "setting     --log-reads on (default off)",
+                "setting     --max-outbox 1.5 GiB (default 128 MiB)",
+                "setting     --scrub-every off (default 7 d)",
+            ]);
+    }
+
+    [Fact]
+    public void Nodes_compare_the_settings_that_the_leader_applies() =>
+        Read(["--history-age", "12h"])
+            .DescribeCommon()
+            .Should()
+            .BeEquivalentTo(
+                new Dictionary<string, string>
+                {
+                    ["--max-database"] = "0",
+                    ["--changes-bytes"] = "16777216",
+                    ["--history"] = "100000",
+                    ["--history-age"] = "12h",
+                    ["--remove-dead-after"] = "off",
+                }
+            );
 
     private NodeSettings Read(IEnumerable<string> arguments)
     {

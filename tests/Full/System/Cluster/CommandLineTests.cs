@@ -39,7 +39,7 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("master 2 --timeout 10", "--timeout")]
     [InlineData("master 2 --timeout 0s", "--timeout")]
     [InlineData("master 2 --timeout soon", "--timeout")]
-    [InlineData("master 2 --timeout 2h", "--timeout")]
+    [InlineData("master 2 --timeout 2d", "--timeout")]
     [InlineData("master 2 --max-body 10", "--max-body")]
     [InlineData("master 2 --max-body 1G", "1G")]
     [InlineData("master 2 --host 0.0.0.0", "0.0.0.0")]
@@ -248,7 +248,7 @@ public sealed class CommandLineTests : IDisposable
         );
         node.Start();
         await WaitUntilAsync(node, node.IsReadyAsync);
-        await Wait.ForAsync(() => node.Log.Should().Contain("timeout     7 s").And.Contain("from-variable"));
+        await Wait.ForAsync(() => node.Log.Should().Contain("--timeout 7 s").And.Contain("from-variable"));
         _folder.GetDirectories().Should().ContainSingle(d => d.Name == "from-variable");
         if (!OperatingSystem.IsWindows())
         {

@@ -53,7 +53,11 @@ public sealed class InvalidSettingTests : IDisposable
             Assert.Throws<SettingsException>(() => Read(command.Parse(["--data", _folder.FullName, option, $"{int.MaxValue}"])));
         }
 
-        List<string> Read(ParseResult parsed) => [.. options.Read(parsed, new(0), nodeCount: 0).Describe()];
+        List<string> Read(ParseResult parsed)
+        {
+            var settings = options.Read(parsed, new(0), nodeCount: 0);
+            return [.. StartupBanner.DescribeBackups(settings), .. StartupBanner.DescribeChanges(settings)];
+        }
     }
 
     [Theory]

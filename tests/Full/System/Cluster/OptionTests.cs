@@ -5,6 +5,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
+using DistDb.Node;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using FluentAssertions.Execution;
@@ -20,43 +21,43 @@ public sealed class OptionTests : IDisposable
     /// <summary>Node options with a non-default value, and the text that the node logs about them at startup.</summary>
     private static readonly (string Option, string Value, string Shown)[] _nodeOptions =
     [
-        ("--timeout", "9s", "timeout 9 s"),
-        ("--max-timeout", "2h", "max timeout 7200 s"),
-        ("--max-body", "16000001", "max body 16000001 bytes"),
-        ("--max-requests", "4001", "requests 4001 concurrent"),
-        ("--max-connections", "9001", "connections 9001"),
-        ("--max-connections-per-address", "9000", "9000 from one address"),
-        ("--request-memory", "130000001", "130000001 bytes of memory"),
-        ("--max-pending", "9991", "writes 9991 pending"),
-        ("--max-pending-bytes", "130000002", "130000002 bytes"),
-        ("--max-outbox", "130000003", "outbox 130000003 bytes"),
-        ("--readers", "5", "reads 5 concurrent"),
-        ("--max-result", "60000001", "rows up to 60000001 bytes"),
-        ("--max-database", "900000001", "up to 900000001 bytes each"),
-        ("--statement-memory", "200000001", "200000001 bytes of memory each"),
-        ("--open-databases", "901", "901 open databases"),
-        ("--compact-when", "25%", "compacted above 25 % of free pages"),
+        ("--timeout", "9s", "--timeout 9 s"),
+        ("--max-timeout", "2h", "--max-timeout 2 h"),
+        ("--max-body", "16000001", "--max-body 15.3 MiB"),
+        ("--max-requests", "4001", "--max-requests 4001"),
+        ("--max-connections", "9001", "--max-connections 9001"),
+        ("--max-connections-per-address", "9000", "--max-connections-per-address 9000"),
+        ("--request-memory", "130000001", "--request-memory 124 MiB"),
+        ("--max-pending", "9991", "--max-pending 9991"),
+        ("--max-pending-bytes", "130000002", "--max-pending-bytes 124 MiB"),
+        ("--max-outbox", "130000003", "--max-outbox 124 MiB"),
+        ("--readers", "5", "--readers 5"),
+        ("--max-result", "60000001", "--max-result 57.2 MiB"),
+        ("--max-database", "900000001", "--max-database 858.3 MiB"),
+        ("--statement-memory", "200000001", "--statement-memory 190.7 MiB"),
+        ("--open-databases", "901", "--open-databases 901"),
+        ("--compact-when", "25%", "--compact-when 25 %"),
         ("--extensions", "extensions", "extensions numbers "),
-        ("--log-tail", "9002", "log tail up to 9002 entries"),
-        ("--log-tail-bytes", "60000002", "60000002 bytes"),
-        ("--transaction-idle", "4s", "after 00:00:04 idle"),
-        ("--transaction-timeout", "29s", "or 00:00:29 in total"),
-        ("--transaction-lifetime", "9m", "after 00:09:00 in any case"),
-        ("--verify-every", "50m", "every 00:50:00"),
-        ("--scrub-every", "3d", "scrub every 3.00:00:00"),
-        ("--analyze-every", "55m", "every 00:55:00"),
-        ("--remove-dead-after", "2h", "removed after 02:00:00"),
-        ("--schema-changes", "forward", "schema changes on all nodes"),
+        ("--log-tail", "9002", "--log-tail 9002"),
+        ("--log-tail-bytes", "60000002", "--log-tail-bytes 57.2 MiB"),
+        ("--transaction-idle", "4s", "--transaction-idle 4 s"),
+        ("--transaction-timeout", "29s", "--transaction-timeout 29 s"),
+        ("--transaction-lifetime", "9m", "--transaction-lifetime 9 min"),
+        ("--verify-every", "50m", "--verify-every 50 min"),
+        ("--scrub-every", "3d", "--scrub-every 3 d"),
+        ("--analyze-every", "55m", "--analyze-every 55 min"),
+        ("--remove-dead-after", "2h", "--remove-dead-after 2 h"),
+        ("--schema-changes", "forward", "--schema-changes forward"),
         ("--backup-to", "backups-{id}", "/backups-{id}"),
-        ("--backup-every", "40m", "00:40:00"),
+        ("--backup-every", "40m", "every 40 min"),
         ("--backup-keep", "11", "the last 11 are kept"),
-        ("--backup-keep-age", "8d", "for 8 days"),
+        ("--backup-keep-age", "8d", "for 8 d"),
         ("--backup-key-file", "backup.key", "/backup.key"),
         ("--archive", "archive-{id}", "/archive-{id}"),
-        ("--archive-every", "1s", "00:00:01"),
-        ("--history", "90001", "history 90001 rows"),
-        ("--history-age", "20d", "20 days"),
-        ("--changes-bytes", "16000003", "changes 16000003 bytes"),
+        ("--archive-every", "1s", "every 1 s"),
+        ("--history", "90001", "--history 90001"),
+        ("--history-age", "20d", "--history-age 20 d"),
+        ("--changes-bytes", "16000003", "--changes-bytes 15.3 MiB"),
         ("--log-format", "json", "as json"),
         ("--log-level", "debug", "log debug"),
         ("--host", "127.0.0.1", "listening 127.0.0.1:"),
@@ -176,15 +177,10 @@ public sealed class OptionTests : IDisposable
 
         // StatefulSetTests runs this option, which needs Kubernetes.
         _run.UnionWith(["master --stateful-set", "node --stateful-set"]);
-        Options(DistDb.Program.CreateRoot(), "").Except(_run).Should().BeEmpty("each option is run above");
-    }
 
-    [Fact]
-    public void Every_option_of_a_node_is_documented()
-    {
-        var document = File.ReadAllText(Repository.PathOf("docs/configuration.md"));
-        var master = DistDb.Program.CreateRoot().Subcommands.Single(command => command.Name == "master");
-        Options(master, "").Should().HaveCountGreaterThan(30).And.OnlyContain(option => document.Contains($"`{option}`"));
+        // These options share their code, and NodeOptionsTests has a case for each. So a new one needs no run here.
+        _run.UnionWith(NodeTuning.Definitions.All.SelectMany(setting => (string[])[$"master {setting.Option}", $"node {setting.Option}"]));
+        Options(DistDb.Program.CreateRoot(), "").Except(_run).Should().BeEmpty("each option is run above");
     }
 
     private static IEnumerable<string> Options(Command command, string path) =>

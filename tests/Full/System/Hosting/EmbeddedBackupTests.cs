@@ -1,6 +1,7 @@
 using Dapper;
 using DistDb.Data;
 using DistDb.Hosting;
+using DistDb.Node;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.DependencyInjection;
 using static DistDb.Tests.System.Hosting.ApplicationFolder;
@@ -104,12 +105,12 @@ public sealed class EmbeddedBackupTests : IDisposable
             }
         );
 
-        settings
-            .Describe()
+        StartupBanner
+            .DescribeBackups(settings)
             .Should()
             .Contain([
-                "backups     every 00:07:00 to s3://bucket/backups; the last 3 are kept, for 2 days",
-                "archive     of the log, every 00:00:09 to s3://bucket/log; pruned with the backups",
+                "backups     every 7 min to s3://bucket/backups; the last 3 are kept, for 2 d",
+                "archive     of the log, every 9 s to s3://bucket/log; pruned with the backups",
                 "restore     from s3://bucket/old to 2026-01-01T00:00:00.000Z, if the cluster is new",
             ]);
     }
@@ -119,7 +120,7 @@ public sealed class EmbeddedBackupTests : IDisposable
     {
         Check(new() { BackupTo = "s3://" }, "BackupTo is \"s3://\"; use a folder*");
         Check(new() { BackupKeep = 0 }, "BackupKeep is 0*");
-        Check(new() { BackupEvery = TimeSpan.Zero }, "BackupEvery is 00:00:00; it must be from 00:00:01 to *");
+        Check(new() { BackupEvery = TimeSpan.Zero }, "BackupEvery is 0 s; it must be from 1 s to 365 d.");
         Check(new() { ArchivePrune = true }, "ArchivePrune requires*");
         Check(new() { RestoreAt = DateTimeOffset.UnixEpoch }, "RestoreAt requires*");
         Check(new() { BackupKeyFile = _folder.PathOf("missing") }, "The backup key cannot be read*");

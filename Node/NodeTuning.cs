@@ -1,0 +1,21 @@
+using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Database;
+using DistDb.Node.Replication;
+using DistDb.Node.Settings;
+
+namespace DistDb.Node;
+
+/// <summary>
+/// The records of a node's limits and times. Unlike its addresses, secrets and folders, all of their settings have defaults.
+/// </summary>
+internal sealed record NodeTuning(HttpLimits Http, ReplicationOptions Replication, DatabaseOptions Database)
+{
+    public static NodeTuning Default { get; } = new(new(), new(), new());
+
+    /// <summary>The settings of all these records.</summary>
+    public static SettingList<NodeTuning> Definitions { get; } =
+        new SettingList<NodeTuning>()
+            .Include(ReplicationOptions.Definitions, tuning => tuning.Replication, (tuning, value) => tuning with { Replication = value })
+            .Include(HttpLimits.Definitions, tuning => tuning.Http, (tuning, value) => tuning with { Http = value })
+            .Include(DatabaseOptions.Definitions, tuning => tuning.Database, (tuning, value) => tuning with { Database = value });
+}

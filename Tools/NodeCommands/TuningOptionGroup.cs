@@ -1,0 +1,77 @@
+using System.CommandLine;
+using System.Globalization;
+using DistDb.Node;
+using DistDb.Node.Database;
+using DistDb.Node.Settings;
+
+namespace DistDb.Tools.NodeCommands;
+
+/// <summary>An option for each of <see cref="NodeTuning.Definitions"/>, and the two options of those records that name a file.</summary>
+internal sealed class TuningOptionGroup
+{
+    private readonly TuningOption[] _options = [.. NodeTuning.Definitions.All.Select(Create)];
+
+    private readonly Option<string> _extensions = SettingOption.Create(
+        "--extensions",
+        "",
+        "Folder with SQLite extensions (*.so, *.dll or *.dylib) to load. All nodes need the same files."
+    );
+
+    private readonly Option<string> _clockOffsetFile = SettingOption.Create(
+        "--clock-offset-file",
+        "",
+        "For tests: file with the clock offset in milliseconds."
+    );
+
+    public TuningOptionGroup() => _clockOffsetFile.Hidden = true;
+
+    /// <summary>The options under one heading of the help.</summary>
+    public IEnumerable<Option> Of(SettingGroup group) =>
+        _options
+            .Where(one => one.Setting.Group == group)
+            .Select(one => one.Option)
+            .Concat(group == SettingGroup.Limits ? [_extensions, _clockOffsetFile] : []);
+
+    /// <exception cref="SettingsException">A value is invalid.</exception>
+    public NodeTuning Read(ParseResult parsed)
+    {
+        var (http, replication, database) = _options.Aggregate(NodeTuning.Default, (tuning, one) =>
+            one.Setting.Apply(tuning, one.TextOf(parsed))
+        );
+        http.Check();
+        var extensions = parsed.GetValue(_extensions) is { Length: > 0 } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None;
+        var runtime = parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file ? new(new OffsetTimeProvider(file)) : replication.Runtime;
+        return new(
+            http,
+            replication with
+            {
+                Runtime = runtime,
+            },
+            database with
+            {
+                BusyTimeout = replication.RequestTimeout,
+                Extensions = extensions,
+            }
+        );
+    }
+
+    private static TuningOption Create(Setting<NodeTuning> setting)
+    {
+        var standard = setting.Format(NodeTuning.Default);
+        return setting.Syntax switch
+        {
+            SettingSyntax.Number => With(long.Parse(standard, CultureInfo.InvariantCulture)),
+            SettingSyntax.Switch => With(bool.Parse(standard)),
+            _ => With(standard),
+        };
+
+        TuningOption With<T>(T value)
+        {
+            var option = SettingOption.Create(setting.Option, value, setting.Description);
+            return new(setting, option, parsed => Convert.ToString(parsed.GetValue(option), CultureInfo.InvariantCulture)!);
+        }
+    }
+
+    /// <param name="TextOf">Returns the value from the command line or the environment, or else the default.</param>
+    private sealed record TuningOption(Setting<NodeTuning> Setting, Option Option, Func<ParseResult, string> TextOf);
+}
