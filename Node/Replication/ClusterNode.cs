@@ -1,8 +1,4 @@
-using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Statements;
-using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
@@ -43,14 +39,23 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
     /// <exception cref="RaftStorageException">The log cannot be opened.</exception>
     /// <exception cref="StorageFailedException">The database cannot be opened.</exception>
-    public ClusterNode(NodeFolder folder, ClusterSettings cluster, ReplicationOptions options, DatabaseOptions databaseOptions, IPeerTransport transport, IHostApplicationLifetime lifetime, ILogger<ClusterNode> logger, NodeInstruments? instruments = null)
+    public ClusterNode(
+        NodeFolder folder,
+        ClusterSettings cluster,
+        ReplicationOptions options,
+        DatabaseOptions databaseOptions,
+        IPeerTransport transport,
+        IHostApplicationLifetime lifetime,
+        ILogger<ClusterNode> logger,
+        NodeInstruments? instruments = null
+    )
     {
         instruments ??= new();
         var (runtime, time) = (_runtime = options.Runtime, options.Runtime.Time);
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
         _loops = new(replica, options.TransferTimeout, runtime, lifetime, logger);
         var (databases, health, availability) = (replica.Databases, replica.Health, replica.Availability);
-        var (raft, pending, applied, scheduler) = (replica.Raft, replica.Pending, replica.Writes.Applied, replica.Writes.Scheduler);
+        var (raft, pending, applied, scheduler) = (replica.Raft, replica.Pending, replica.Applied, replica.Scheduler);
         var (meter, statements) = (new RequestMeter(instruments, time), new StatementStatistics(time, logger));
 
         // Writes
@@ -74,7 +79,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         // Administration and maintenance
         _catchUp = new(Timeouts, Barrier, raft, health, availability, logger);
         Tokens = new(time, cluster, applied, _catchUp, Writes, raft, health, availability, logger);
-        Verifications = new(health, replica.Verifier, replica.Repair, availability);
+        Verifications = new(Timeouts, databases, Position, health, raft, replica.Verifier, replica.Divergences, availability);
         var trial = new SqliteTrial(folder, databases, replica.Pinner, runtime);
         _sqlite = new(options.SqliteLibraries, databases, trial, raft, Writes, health, replica.Directory, time, logger);
         databases.LibraryChanged += _sqlite.Changed;
@@ -89,8 +94,27 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         Moves = new(options.RequestTimeout, databases, applied, replica.Pinner, Barrier, Writes, Transactions, Loader, runtime);
 
         // Status
-        var progress = new ReplicaProgress(databases, raft, scheduler, Position, replica.Receiver, replica.Requests, _catchUp, replica.Disks);
-        Readiness = new(databases, raft, replica.Writes, health, replica.Repair, replica.Reports, replica.Preference, progress, availability);
+        var progress = new ReplicaProgress(
+            databases,
+            raft,
+            scheduler,
+            Position,
+            replica.Receiver,
+            replica.Requests,
+            _catchUp,
+            replica.Disks
+        );
+        Readiness = new(
+            databases,
+            raft,
+            applied,
+            health,
+            replica.RepairStatus,
+            replica.Reports,
+            replica.Preference,
+            progress,
+            availability
+        );
         _readinessLog = new(Readiness, databases, raft, scheduler, Position, replica.Receiver, time, logger);
         Activity = new(_runningReads, pending, Transactions, replica.Writes, statements);
         Monitor = new(replica, Readiness, meter, options, transport);
@@ -106,7 +130,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     public ReplicaPosition Position => _replica.Position;
 
-    public Authority Authority => _replica.Writes.Authority;
+    public Authority Authority => _replica.Authority;
 
     public ReadBarrier Barrier => _replica.Barrier;
 

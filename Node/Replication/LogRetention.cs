@@ -4,22 +4,17 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Maintenance;
-using DistDb.Node.Replication.Members;
 using DistDb.Node.Storage;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
 
 /// <summary>Decides how much of the log is kept after the databases have stored its effects (ADR 44). Thread safe.</summary>
 internal sealed partial class LogRetention(
-    NodeId self,
     LogOptions options,
     RaftStorage log,
     RaftLoop raft,
     DatabaseSet databases,
-    MemberDirectory directory,
-    PeerReports reports,
-    CopyRecords copies,
+    MemberHoldings holdings,
     CopyRequests requests,
     LogArchiving? archiver,
     TimeProvider time,
@@ -38,25 +33,6 @@ internal sealed partial class LogRetention(
     /// <summary>The bytes of entries that are kept for nodes which are away.</summary>
     public long TailBytes =>
         options.TailBytesFor(Interlocked.Read(ref _dataBytes), log.Disk.Room.BytesFor(DiskUse.Temporary) + log.EntryBytes, log.Disk.Scale);
-
-    /// <summary>What this node has.</summary>
-    /// <remarks>A snapshot makes databases missing before it advances the log, so the indexes must be read first.</remarks>
-    public Holdings Holdings =>
-        new(raft.CommitIndex, log.LastIndex, databases.IsOpen ? databases.Missing.All.Count : int.MaxValue, copies.HasUnconfirmed);
-
-    /// <summary>
-    /// The last entry that may be deleted without risking data if a voter is lost. A voter that needs a deleted entry gives up its files of
-    /// the databases that have changed. So a majority must have the entry and all databases, or every voter must have it. That includes
-    /// a voter that seems too far behind to use this log, because it may have come further since its last report.
-    /// </summary>
-    /// <param name="voters">What each voter has at least; null if that is unknown.</param>
-    /// <param name="trustsCopies">Whether unconfirmed copies count. A voter that gives up its file cannot expose a bad one.</param>
-    public static LogIndex FindDispensable(IReadOnlyList<Holdings?> voters, bool trustsCopies = true)
-    {
-        bool IsComplete(Holdings? voter) => voter is { MissingCount: 0 } has && (trustsCopies || !has.HasUnconfirmed);
-        var ofMajority = Quorum.Reached([.. voters.Select(voter => IsComplete(voter) ? voter!.Value.Committed.Value : 0)]);
-        return new(Math.Max(ofMajority, voters.Min(voter => voter?.Committed.Value ?? 0)));
-    }
 
     /// <summary>All files have an entry on disk.</summary>
     public void OnCheckpoint(LogIndex index)
@@ -81,14 +57,14 @@ internal sealed partial class LogRetention(
             var tailBytes = TailBytes;
             var graceBytes = LogOptions.KeptTails * tailBytes;
             var hasGrace = log.EntryBytes <= graceBytes;
-            var dispensable = FindDispensable(trustsCopies: !hasGrace);
+            var dispensable = holdings.FindDispensable(trustsCopies: !hasGrace);
             LogIndex?[] limits =
             [
                 _checkpoint,
                 dispensable,
                 archiver?.ArchivedIndex,
                 requests.KeepLogAfter(log.EntryBytes, graceBytes, log.BaseIndex),
-                hasGrace ? directory.Peers.Min(reports.CatchesUpFrom) : null,
+                hasGrace ? holdings.CatchUpFrom : null,
             ];
             var limit = limits.Min()!.Value;
             _retryAtMs = limit < _checkpoint ? time.GetTickMs() + RetryMs : null;
@@ -103,11 +79,6 @@ internal sealed partial class LogRetention(
             _hasWarned = isHeld;
         }
     }
-
-    private LogIndex? FindDispensable(bool trustsCopies) =>
-        directory.Membership is var members && members.IsVoter(self)
-            ? FindDispensable([.. members.Voters.Select(voter => voter == self ? Holdings : reports.HoldingsOf(voter))], trustsCopies)
-            : null;
 
     [LoggerMessage(
         EventId = 436,

@@ -60,7 +60,7 @@ internal sealed class OfflineService : IOfflineHost
     /// <summary>Why this node serves no clients, or null.</summary>
     public Failure? Refusal => _replica.Availability.Refusal(DatabaseName.Cluster);
 
-    public string IdOf(string database) => $"{_replica.Writes.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database) ?? 0}";
+    public string IdOf(string database) => $"{_replica.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database) ?? 0}";
 
     /// <summary>Called every few dozen milliseconds.</summary>
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
@@ -100,7 +100,7 @@ internal sealed class OfflineService : IOfflineHost
         Func<WriteResult.Tentative, WriteResult> keep
     )
     {
-        var (deadline, authority) = (_time.DeadlineAfter(timeout), _replica.Writes.Authority);
+        var (deadline, authority) = (_time.DeadlineAfter(timeout), _replica.Authority);
         var refusal = await _replica.Barrier.WaitAsync(write.Database, default, deadline, CancellationToken.None);
         var asOf = authority.CreationOf(write.Database);
         if ((refusal ?? Refuse()?.Failure) is { } failure)
@@ -143,7 +143,7 @@ internal sealed class OfflineService : IOfflineHost
     /// <summary>See <see cref="Outbox.FindLoss"/>. A replica that lacks a database may also be behind, or wait for a copy.</summary>
     private OfflineConflict? FindLoss(string database, string id)
     {
-        var (databases, cluster) = (_replica.Databases, _replica.Writes.Applied.ClusterId);
+        var (databases, cluster) = (_replica.Databases, _replica.Applied.ClusterId);
         if (id.Split('/') is not [var ownCluster, var number] || !long.TryParse(number, CultureInfo.InvariantCulture, out var creation))
         {
             return null;
@@ -154,7 +154,7 @@ internal sealed class OfflineService : IOfflineHost
             _ when creation == 0 || cluster == Guid.Empty => false,
 
             // Its writes become conflicts that name the address, and that their own tokens can still see.
-            _ when _replica.Writes.Authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
+            _ when _replica.Authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
             { } current when ownCluster != cluster.ToString("N") => current != creation,
             { } current => current > creation,
             null => databases.PositionOf(DatabaseName.Cluster) > creation && databases.IsOpen && !databases.Names.Contains(database),

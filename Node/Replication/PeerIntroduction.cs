@@ -1,6 +1,7 @@
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
@@ -9,31 +10,30 @@ namespace DistDb.Node.Replication;
 
 /// <summary>What this node reports about itself when it connects to a peer.</summary>
 internal sealed class PeerIntroduction(
-    NodeId self,
     ulong incarnation,
     ClusterSettings cluster,
     IReadOnlyList<SqliteLibrary> libraries,
     TimeProvider time,
     RaftStorage storage,
     DatabaseSet databases,
-    WriteWorkers writes,
+    AppliedState applied,
     HealthMonitor health,
-    NodeAvailability availability
+    OwnMembership membership
 )
 {
     public PeerIdentity Create() =>
         new()
         {
-            Node = self.Value,
+            Node = membership.Self.Value,
             LogId = storage.LogId,
             HasHistory = storage.LastIndex > LogIndex.Zero,
-            Address = cluster.AddressOf(self),
+            Address = cluster.AddressOf(membership.Self),
             IsAdvertised = cluster.IsAdvertised,
-            IsJoining = availability.IsJoining,
+            IsJoining = membership.IsJoining,
             IsReadReplica = cluster.IsReadReplica,
             ClusterSize = cluster.Nodes.Count,
-            ClusterId = storage.ClusterId ?? writes.Applied.ClusterId,
-            Sqlite = writes.Applied.ClusterId == Guid.Empty ? "" : databases.Library.Fingerprint,
+            ClusterId = storage.ClusterId ?? applied.ClusterId,
+            Sqlite = applied.ClusterId == Guid.Empty ? "" : databases.Library.Fingerprint,
             SqliteLibraries = [.. libraries.Select(l => l.Fingerprint)],
             Extensions = databases.Extensions.Fingerprint,
             Version = BuildVersion.Current,

@@ -11,16 +11,16 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Passes each message from a peer to the component that handles it. Thread safe.</summary>
+/// <summary>Passes each message from a peer to the component that handles it. It has no state. Thread safe.</summary>
 internal sealed partial class PeerMessageRouter(
     RaftStorage storage,
     RaftLoop raft,
-    WriteWorkers writes,
+    LeaderWrites writes,
     PendingWrites pending,
     LeaderConnection leaderCalls,
     SnapshotReceiver receiver,
     SnapshotSender sender,
-    MembershipManager manager,
+    MembershipRequests members,
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
     CopyRequests requests,
@@ -69,10 +69,10 @@ internal sealed partial class PeerMessageRouter(
                 receiver.OnChunk(from, chunk);
                 break;
             case MembershipRequest request:
-                manager.OnRequest(from, request);
+                members.OnRequest(from, request);
                 break;
             case MembershipRefused refused:
-                manager.OnRefused(refused);
+                members.OnRefused(refused);
                 break;
             case VerificationMessage verification:
                 verifier.Receive(from, verification);

@@ -29,6 +29,14 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     private readonly ILogger _logger;
     private readonly LeadershipReporter _leadershipReporter;
     private readonly SnapshotSender _sender;
+    private readonly LogRetention _retention;
+    private readonly RepairCoordinator _repair;
+    private readonly VerdictHandler _verdicts;
+    private readonly LeaderHandover _handover;
+    private readonly MembershipManager _memberManager;
+    private readonly MembershipRequests _memberRequests;
+    private readonly MembershipWatch _membership;
+    private readonly FormationWatch _formation;
 
     /// <summary>Opens this node's files.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
@@ -73,12 +81,12 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             Disks = new(Id, Files.Disk, Directory, Reports, time, logger);
             Preference = new(Id, Health, Files.Disk, Directory, Reports);
             Raft = new(core, Log, transport, options, Preference, this);
-            var applied = new AppliedState(Databases);
-            applied.ClusterIdChanged += Raft.SetClusterId;
-            Topology = new(cluster.IsReadReplica, Directory, Raft, applied, transport, Reports);
-            Availability = new(Id, State, cluster, Log, Directory, transport, Health, Raft, options.StartsFromBackup, () =>
-                applied.Rules.Phase
-            );
+            Applied = new(Databases);
+            Applied.ClusterIdChanged += Raft.SetClusterId;
+            Authority = new(Applied, Databases, time);
+            Topology = new(cluster.IsReadReplica, Directory, Raft, Applied, transport, Reports);
+            var own = new OwnMembership(cluster, Log, Directory, transport, Raft);
+            Availability = new(State, own, Health, options.StartsFromBackup, () => Applied.Rules.Phase);
 
             // Requests to the leader
             var incarnation = runtime.NextRandom();
@@ -92,38 +100,39 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             LeaderCalls = new(options.Writes.ResendInterval, State, runtime, Forward);
 
             // Content
-            Verifier = new(
-                Id,
-                options.Maintenance,
+            var local = new LocalComparisons(
                 Databases,
-                () => Directory.Membership,
                 Position,
                 Log.LastIndex,
                 Copies,
-                this,
-                (operation, caller) =>
-                    Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, time.DeadlineAfter(options.RequestTimeout)),
-                transport,
-                LogVerifyProblem,
+                database => RepairStatus!.FindObstacle(database),
+                SendVerification,
                 runtime,
-                logger
+                LogVerifyProblem
             );
+            var verifications = new VerificationRunner(
+                Directory,
+                Databases,
+                (operation, caller) => Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, Timeouts.NewDeadline()),
+                SendVerification,
+                peer => transport.StateOf(peer).IsConnected,
+                local,
+                runtime
+            );
+            Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, this, runtime, logger);
             Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
             var replayed = new LocalReplayResults(Position, Health, Copies);
             var resolver = new DivergenceResolver(Id, replayed, () => Directory.Membership, () => Directory.Peers, transport.Send, Health);
             Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, runtime, logger) : null;
-            _sender = new(
+            var source = new SnapshotSource(
                 Databases,
                 (name, minIndex) => Pinner!.PinAsync(name, minIndex, CancellationToken.None),
-                name => Repair!.OriginOfCopy(name),
-                (name, reason) => Writes!.Scheduler.Repair(new(reason, name)),
+                name => _verdicts!.OriginOfCopy(name),
+                (name, reason) => Scheduler!.Repair(new(reason, name)),
                 Log.TermAt,
-                () => Raft.Leadership.Term,
-                transport.Send,
-                LogSnapshotProblem,
-                runtime,
-                instruments
+                () => Raft.Leadership.Term
             );
+            _sender = new(source, transport.Send, LogSnapshotProblem, runtime, instruments);
             Receiver = new(
                 folder.SnapshotPath,
                 transport.Send,
@@ -142,40 +151,80 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Receiver,
                 new CopyTurns(Health, Directory, Reports, time, logger),
                 new SnapshotDeferral(Id, cluster.IsReadReplica, Directory, Reports, time),
-                snapshot => Writes!.Scheduler.Install(snapshot),
+                snapshot => Scheduler!.Install(snapshot),
                 time
             );
 
             // Writes
             var clock = new EntryClock(Id, Directory, transport, time);
-            Retention = new(Id, options.Log, Log, Raft, Databases, Directory, Reports, Copies, Requests, Archiver, time, logger);
-            Writes = new(
-                Databases,
-                folder,
-                Log,
-                Raft,
-                Pending,
-                Position,
-                applied,
-                replayed,
-                Copies,
-                Health,
-                Directory,
-                clock,
-                Damage,
-                Retention,
-                Disks,
-                transport,
-                options,
-                instruments,
-                replacement,
-                this,
-                logger
-            );
+            Holdings = new(Log, Raft, Databases, Directory, Reports, Copies);
+            _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
+            var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
+            var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * Databases.Options.OpenDatabasesMax, Log.Disk, time);
+            var host = new LaneHost(Databases, Applied, this, () => Workers!.StartWorker());
+            var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
+            Scheduler = new(queue, Pending, Position, Health, Log, checkpoints, host, parallelMax, time);
+            var stopped = new CancellationTokenSource();
 
-            Pinner = new(Databases, Writes.Scheduler, Position, options.RequestTimeout, time);
+            // The leader's writes
+            var responder = new WriteResponder(Id, transport, Pending, this);
+            var transactions = new LeaderTransactions(
+                Databases,
+                queue,
+                Scheduler,
+                Applied,
+                Authority,
+                options.Transactions,
+                instruments,
+                runtime,
+                responder.Reply
+            )
+            {
+                OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
+                NextTimeMs = () => clock.Next(Databases.LastTimeMs),
+                KeepsDamaged = Damage.KeepsDamaged,
+                FollowerRoom = () => Disks.FollowerRoom,
+            };
+            Writes = new(Log, queue, Scheduler, transactions, responder, Authority, Disks, _retention);
+            var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
+            var answers = new BatchAnswers(Id, Raft, queue, responder, logger, stopped.Token);
+            var runner = new BatchRunner(Id, Databases, Scheduler, queue, transactions, admission, answers, options);
+            var proposer = new EntryProposer(Databases, Raft, Scheduler, Applied, Directory, clock, Disks, options);
+            var batches = new BatchExecutor(Scheduler, queue, transactions, admission, runner, proposer, answers, instruments, time);
+            var committer = new BatchCommitter(Databases, Scheduler, transactions, Applied, answers, instruments, time);
+
+            // Entries and copies, on every node
+            var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Health, instruments, runtime);
+            var divergent = new DivergentEntries(Databases, Scheduler, entries, Pending, Applied, replayed, Health, this, time);
+            var remover = new BadFileRemover(folder, Databases, Log, Scheduler, transactions, Health, this, replacement, time);
+            var lanes = new LaneRestart(Databases, Log, Scheduler, Pending, Position, Applied, replayed);
+            var copies = new CopyInstaller(folder, Databases, Copies, entries, this);
+            var snapshots = new SnapshotInstaller(folder, Databases, Raft, Applied, lanes, remover, copies, runtime, stopped.Token);
+            var steps = new WriteSteps(
+                Databases,
+                Scheduler,
+                transactions,
+                batches,
+                proposer,
+                committer,
+                entries,
+                divergent,
+                remover,
+                copies,
+                snapshots,
+                _retention
+            );
+            Workers = new(Scheduler, steps, Raft, Log.Disk, runtime, stopped);
+            if (Databases.IsOpen)
+            {
+                lanes.Resume(known: Raft.CommitIndex, hasSkipped: false);
+                remover.EndRepair();
+            }
+
+            // Reads
+            Pinner = new(Databases, Scheduler, Position, options.RequestTimeout, time);
             Barrier = new(
-                Writes.Scheduler,
+                Scheduler,
                 Position,
                 Health,
                 Availability,
@@ -186,59 +235,44 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             );
 
             // Repair
-            Repair = new(
-                Id,
-                options,
-                Databases,
-                Position,
-                Health,
-                Copies,
-                Directory,
-                Raft,
-                Writes,
-                Requests,
-                _sender,
-                Verifier,
-                resolver,
-                Preference,
-                instruments,
-                logger
-            );
-            Repair.OnStarted(replacement);
+            var badFiles = new BadFiles(Health, Scheduler, Requests, _sender, time);
+            _verdicts = new(Directory, Health, Copies, Verifier, resolver, badFiles, instruments, time, logger);
+            Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, badFiles, time, logger);
+            _handover = new(options, Health, Raft, remover, Preference, logger);
+            RepairStatus = new(Databases, Health, remover, Requests, Divergences, logger);
+            _repair = new(options, Databases, Health, Directory, badFiles, Requests, Verifier, _handover, logger);
+            _repair.OnStarted(replacement, Copies.HasUnconfirmed);
 
-            // Members and messages
-            var manager = new MembershipManager(
+            // Members
+            var removeDeadAfter = options.Maintenance.RemoveDeadAfter;
+            var observer = new MembershipObserver(
                 Id,
-                Log.LogId,
                 cluster,
                 Raft,
                 transport,
-                Writes.Scheduler.Propose,
-                () => Writes.Applied.Rules.Master,
+                () => Applied.Rules.Master,
                 Reports,
                 Log,
                 Databases.Missing,
-                () => Writes.Scheduler.MayAuthorize,
-                caller => Writes.Authority.Check(caller),
-                options.Maintenance.RemoveDeadAfter,
-                runtime,
-                logger
+                removeDeadAfter
             );
-            Members = new(
+            _memberManager = new(
                 Id,
-                folder,
-                options.FormationTimeout,
-                options.RequestTimeout,
-                cluster,
-                Log,
-                Directory,
-                manager,
                 Raft,
-                transport,
-                Availability,
-                runtime,
+                observer,
+                Scheduler.Propose,
+                () => Scheduler.MayAuthorize,
+                caller => Authority.Check(caller),
+                removeDeadAfter,
+                time,
                 logger
             );
+            _memberRequests = new(Raft, transport, _memberManager, runtime);
+            Members = new(Id, folder, Timeouts, _memberRequests, Availability, runtime);
+            _formation = new(options.FormationTimeout, cluster, Log, Directory, own, Raft, transport, time, logger);
+            _membership = new(cluster, Directory, own, Raft, Members, logger);
+
+            // Messages
             var router = new PeerMessageRouter(
                 Log,
                 Raft,
@@ -247,7 +281,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 LeaderCalls,
                 Receiver,
                 _sender,
-                manager,
+                _memberRequests,
                 Verifier,
                 resolver,
                 Requests,
@@ -257,16 +291,15 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 logger
             );
             var introduction = new PeerIntroduction(
-                Id,
                 incarnation,
                 cluster,
                 options.SqliteLibraries,
                 time,
                 Log,
                 Databases,
-                Writes,
+                Applied,
                 Health,
-                Availability
+                own
             );
             transport.Introduce(introduction.Create, router.Receive);
             transport.Expelled = Members.Expel;
@@ -274,7 +307,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             {
                 Pending.Stop();
                 LeaderCalls.Stop();
-                Verifier.Stop();
+                verifications.Stop();
             });
             Directory.Update(core.Membership, core.MembershipIndex <= core.CommitIndex, isNew: false);
             Files.Disk.AllowWaits(State.Stopping);
@@ -334,7 +367,21 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     /// <summary>The requests of this node's interactive transactions to the leader.</summary>
     public LeaderConnection LeaderCalls { get; }
 
-    public WriteWorkers Writes { get; }
+    public AppliedState Applied { get; }
+
+    public Authority Authority { get; }
+
+    public WriteScheduler Scheduler { get; }
+
+    public LeaderWrites Writes { get; }
+
+    public WriteWorkers Workers { get; }
+
+    public MemberHoldings Holdings { get; }
+
+    public DivergenceHandler Divergences { get; }
+
+    public RepairStatus RepairStatus { get; }
 
     public ReadBarrier Barrier { get; }
 
@@ -344,10 +391,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public CopyRequests Requests { get; }
 
-    public LogRetention Retention { get; }
-
-    public RepairCoordinator Repair { get; }
-
     public MemberChanges Members { get; }
 
     /// <summary>Called every few dozen milliseconds.</summary>
@@ -356,26 +399,33 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     {
         if (Disks.Sweep(() => Log.LastIndex))
         {
-            Writes.Scheduler.Compact(Databases.OpenNames);
+            Scheduler.Compact(Databases.OpenNames);
             Raft.Shrink();
         }
 
         if (Databases.HasExcess)
         {
             // Workers close databases after each step. Without writes there is none, although new connections may need the handles.
-            Writes.Scheduler.Compact([DatabaseName.Cluster]);
+            Scheduler.Compact([DatabaseName.Cluster]);
         }
 
         Writes.Sweep();
         LeaderCalls.Sweep();
-        Members.Sweep();
+        _memberRequests.Sweep();
+        _memberManager.Sweep();
+        _formation.Sweep();
+        _membership.Sweep();
         Files.Sweep(Log, Raft, Outbox);
         Receiver.Sweep();
         _sender.Sweep();
         Requests.Sweep();
-        Retention.Sweep();
+        _retention.Sweep();
         Copies.Sweep();
-        Repair.Sweep(isUpToDate);
+        Divergences.Sweep();
+        _handover.Sweep();
+        RepairStatus.Sweep();
+        var leadership = Raft.Leadership;
+        Verifier.Sweep(isUpToDate && _repair.AllowsVerification(leadership.IsLeader) ? leadership.Leader : null);
     }
 
     /// <summary>Closes the files. The loops must have ended.</summary>
@@ -384,7 +434,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         // If the constructor failed, some are null.
         Verifier?.Dispose();
         Archiver?.Dispose();
-        Writes?.Dispose();
+        Workers?.Dispose();
         Raft?.Dispose();
         Receiver?.Dispose();
         _sender?.Dispose();
@@ -403,13 +453,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         _leadershipReporter.Report(leadership);
     }
 
-    void IRaftEvents.EntriesReceived(IReadOnlyList<Entry> entries) => Writes.Scheduler.Received(entries);
+    void IRaftEvents.EntriesReceived(IReadOnlyList<Entry> entries) => Scheduler.Received(entries);
 
-    void IRaftEvents.Committed(LogIndex index) => Writes.Scheduler.Committed(index);
+    void IRaftEvents.Committed(LogIndex index) => Scheduler.Committed(index);
 
     void IRaftEvents.CommitIndexReceived(LogIndex index) => Staleness.Receive(index);
 
-    void IRaftEvents.MembershipChanged(ClusterView view) => Members.OnMembershipChanged(view);
+    void IRaftEvents.MembershipChanged(ClusterView view) => _membership.OnMembershipChanged(view);
 
     void IRaftEvents.ConflictFound(LogConflict conflict) => Members.OnConflict(conflict);
 
@@ -417,19 +467,19 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IRaftEvents.SnapshotWanted(NodeId leader, LogIndex minIndex)
     {
-        Writes.Scheduler.LacksEntries();
+        Scheduler.LacksEntries();
         Requests.OnLacksEntries(leader, minIndex);
     }
 
-    void IWriteEvents.Diverged(Divergence divergence) => Repair.OnDiffered(divergence);
+    void IWriteEvents.Diverged(Divergence divergence) => Divergences.OnDiffered(divergence);
 
-    void IWriteEvents.Overruled(Divergence divergence) => Repair.OnOverruled(divergence);
+    void IWriteEvents.Overruled(Divergence divergence) => Divergences.OnOverruled(divergence);
 
     void IWriteEvents.ComparisonCommitted(LogIndex index, CompareOperation operation) => Verifier.Begin(index, operation);
 
-    void IWriteEvents.ReplacementBegins(RepairRequest request) => Repair.OnRepairBegins(request);
+    void IWriteEvents.ReplacementBegins(RepairRequest request) => _repair.OnRepairBegins(request);
 
-    void IWriteEvents.MovedAside(RepairTask task) => Repair.OnMovedAside(task);
+    void IWriteEvents.MovedAside(RepairTask task) => _repair.OnMovedAside(task);
 
     void IWriteEvents.SnapshotDamaged(ReceivedSnapshot snapshot, string reason) =>
         LogSnapshotProblem($"The copy of \"{snapshot.Database}\" cannot be used, and another one is requested. {reason}");
@@ -443,7 +493,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
         if (isInstalled)
         {
-            Repair.OnInstalled(snapshot);
+            _repair.OnInstalled(snapshot);
         }
 
         Requests.Done(snapshot, isInstalled);
@@ -451,9 +501,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IWriteEvents.TransactionAnswered(TransactionReply reply) => LeaderCalls.Answered(reply);
 
-    string? IVerificationEvents.FindObstacle(string? database) => Repair.FindObstacle(database);
-
-    void IVerificationEvents.Finished(VerificationResult result, bool isOfContent) => Repair.OnVerified(result, isOfContent);
+    void IVerificationEvents.Finished(VerificationResult result, bool isOfContent) => _verdicts.OnVerified(result, isOfContent);
 
     /// <summary>Creates the Raft core with the state in the log.</summary>
     /// <param name="cluster">The settings from the command line.</param>
@@ -473,6 +521,18 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         {
             Upstream = cluster.Upstream,
         };
+
+    private void SendVerification(NodeId to, PeerMessage message)
+    {
+        if (to == Id)
+        {
+            Verifier.Receive(to, (VerificationMessage)message);
+        }
+        else
+        {
+            _transport.Send(to, message);
+        }
+    }
 
     private void Forward(NodeId leader, ForwardedWrite write)
     {

@@ -95,7 +95,7 @@ internal sealed partial class ReplicaLoops(
         {
             // The operating system may refuse a thread.
             all.Add(runtime.StartThread("distdb raft", replica.Raft.Run));
-            all.Add(replica.Writes.RunAsync());
+            all.Add(replica.Workers.RunAsync());
             all.Add(SweepAsync(sweep, stop.Token));
             if (replica.Archiver is { } archiver)
             {
@@ -108,7 +108,7 @@ internal sealed partial class ReplicaLoops(
         {
             // The host stops, a loop failed, or this node must leave the cluster. In each case, everything else must stop too.
             all.Add(runtime.CancelAsync(stop));
-            replica.Writes.Stop();
+            replica.Workers.Stop();
             replica.Raft.Stop();
             replica.State.Stop();
             await Task.WhenAll(all);

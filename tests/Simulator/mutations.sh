@@ -42,8 +42,8 @@ mutate() { # name, file, code, its replacement
 mutate copy-is-witness Replication/Integrity/Witnesses.cs 'voters.Values.Distinct().Count()' 'voters.Count'
 mutate waits-for-dead-sender Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' '|| now - _transfer?.ReceivedAtMs < 10_000 ||'
 mutate outdated-file-kept Database/DatabaseSet.cs 'else if (PositionOf(name) == position)' 'else if (true)'
-mutate log-not-kept Replication/LogRetention.cs 'members && members.IsVoter(self)' 'members && false'
-mutate skipped-entries-forgotten Replication/Writes/DatabaseReplacer.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
+mutate log-not-kept Replication/MemberHoldings.cs 'members && members.IsVoter(directory.Self)' 'members && false'
+mutate skipped-entries-forgotten Replication/Writes/CopyInstaller.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
 
 # Broken rules of numbered ids.
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'
@@ -62,6 +62,6 @@ mutate log-not-synced Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { } void
 mutate databases-not-synced Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' ''
 mutate restart-commits-all Replication/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'Log.LastIndex'
 mutate installation-forgotten Replication/Replica.cs 'SnapshotInstallation.Recover(folder, Log);' ''
-mutate snapshot-index-wrong Replication/Snapshots/SnapshotSender.cs '= new LogIndex(content.Index);' '= new LogIndex(content.Index - 1);'
+mutate snapshot-index-wrong Replication/Snapshots/SnapshotSource.cs '= new LogIndex(content.Index);' '= new LogIndex(content.Index - 1);'
 
 exit $missed

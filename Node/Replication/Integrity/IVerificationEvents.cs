@@ -1,12 +1,8 @@
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>What the <see cref="ReplicaVerifier"/> asks and tells the repair, which depends on it. Called on any thread.</summary>
+/// <summary>What the <see cref="ReplicaVerifier"/> reports to the repair, which depends on it. Called on any thread.</summary>
 internal interface IVerificationEvents
 {
-    /// <summary>Why this node will not reach a comparison soon, as a clause; or null.</summary>
-    /// <param name="database">The comparison's database; null if it has several.</param>
-    string? FindObstacle(string? database);
-
     /// <summary>There is a result for a single database, or for a whole verification.</summary>
     /// <param name="result">The result.</param>
     /// <param name="isOfContent">Whether it is about this node's current content.</param>

@@ -50,12 +50,19 @@ internal sealed class LocalComparisons(
     private LogIndex? _firstRead;
 
     /// <summary>Whether this node has had its current content since it took part in a comparison at this entry or an earlier one.</summary>
-    public bool HasContentOf(LogIndex index)
+    /// <param name="database">The database, if the comparison was of one alone. A copy of it that has arrived since is other
+    /// content.</param>
+    public bool HasContentOf(LogIndex index, string? database = null)
     {
         lock (_lock)
         {
-            return _firstRead <= index;
+            if (!(_firstRead <= index))
+            {
+                return false;
+            }
         }
+
+        return database is null || !(copies.IndexOf(database) >= index);
     }
 
     /// <summary>The rows that a comparison has read so far.</summary>

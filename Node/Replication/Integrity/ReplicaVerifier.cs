@@ -3,7 +3,6 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
 
@@ -13,73 +12,31 @@ namespace DistDb.Node.Replication.Integrity;
 /// Compares this node's content with its peers' in the background (ADR 9). The leader coordinates the regular verifications, and those that
 /// nodes need after a start or a copy. Any node coordinates those for its operator, and those of a single database. Thread safe.
 /// </summary>
-internal sealed class ReplicaVerifier : IDisposable
+/// <param name="options">The intervals.</param>
+/// <param name="position">How far the databases have applied the log.</param>
+/// <param name="local">This node's part of the comparisons.</param>
+/// <param name="runner">Runs the verifications for which this class finds the time.</param>
+/// <param name="events">Receives the results.</param>
+/// <param name="logger">Logs failures of background work.</param>
+internal sealed class ReplicaVerifier(
+    NodeId self,
+    MaintenanceOptions options,
+    DatabaseSet databases,
+    ReplicaPosition position,
+    LocalComparisons local,
+    VerificationRunner runner,
+    IVerificationEvents events,
+    NodeRuntime runtime,
+    ILogger logger
+) : IDisposable
 {
-    private readonly NodeId _self;
-    private readonly DatabaseSet _databases;
-    private readonly Func<Membership> _members;
-    private readonly ReplicaPosition _position;
-    private readonly CopyRecords _copies;
-    private readonly Func<CompareOperation, Caller, Task<WriteResult>> _submit;
-    private readonly IPeerTransport _transport;
-    private readonly NodeRuntime _runtime;
-    private readonly ILogger _logger;
-    private readonly IVerificationEvents _events;
-    private readonly LocalComparisons _local;
-    private readonly ComparisonClient _client;
     private readonly SemaphoreSlim _operatorTurn = new(1);
-    private readonly CancellationTokenSource _stop = new();
-
     private readonly Lock _lock = new();
-    private readonly VerificationSchedule _schedule;
+    private readonly VerificationSchedule _schedule = new(self, options, runtime.Time.GetTickMs(), runtime.Time.GetUtcNow());
     private (VerificationRun Run, Task Task)? _scheduled;
     private VerificationResult? _lastOfAll;
     private volatile VerificationRun? _requested;
     private volatile VerificationResult? _last;
-
-    /// <param name="self">This node.</param>
-    /// <param name="options">The intervals.</param>
-    /// <param name="databases">This node's databases.</param>
-    /// <param name="members">Returns the members.</param>
-    /// <param name="position">How far they have applied the log.</param>
-    /// <param name="startedAfter">The end of the log when this process started.</param>
-    /// <param name="copies">Which of them are copies.</param>
-    /// <param name="events">Receives the results.</param>
-    /// <param name="submit">Appends a comparison to the log.</param>
-    /// <param name="transport">Reaches the peers.</param>
-    /// <param name="problem">Called with problems that an operator should know about.</param>
-    /// <param name="runtime">The node's threads and clock.</param>
-    /// <param name="logger">Logs failures of background work.</param>
-    public ReplicaVerifier(
-        NodeId self,
-        MaintenanceOptions options,
-        DatabaseSet databases,
-        Func<Membership> members,
-        ReplicaPosition position,
-        LogIndex startedAfter,
-        CopyRecords copies,
-        IVerificationEvents events,
-        Func<CompareOperation, Caller, Task<WriteResult>> submit,
-        IPeerTransport transport,
-        Action<string> problem,
-        NodeRuntime runtime,
-        ILogger logger
-    )
-    {
-        (_self, _databases, _members, _position, _submit, _transport, _logger) = (
-            self,
-            databases,
-            members,
-            position,
-            submit,
-            transport,
-            logger
-        );
-        (_runtime, _events, _copies) = (runtime, events, copies);
-        _schedule = new(self, options, _runtime.Time.GetTickMs(), _runtime.Time.GetUtcNow());
-        _local = new(databases, position, startedAfter, copies, events.FindObstacle, Send, runtime, problem);
-        _client = new(node => node == self || transport.StateOf(node).IsConnected, Send, runtime);
-    }
 
     /// <summary>The last verification, or a later comparison that found something; null if there was none.</summary>
     public VerificationResult? Last => _last;
@@ -121,7 +78,7 @@ internal sealed class ReplicaVerifier : IDisposable
     }
 
     /// <inheritdoc cref="LocalComparisons.Begin"/>
-    public void Begin(LogIndex index, CompareOperation operation) => _local.Begin(index, operation);
+    public void Begin(LogIndex index, CompareOperation operation) => local.Begin(index, operation);
 
     /// <summary>Has a database compared soon, with its indexes.</summary>
     public void Suspect(string database)
@@ -138,7 +95,7 @@ internal sealed class ReplicaVerifier : IDisposable
         lock (_lock)
         {
             _schedule.Replaced(database);
-            _schedule.Demand(_runtime.Time.GetTickMs());
+            _schedule.Demand(runtime.Time.GetTickMs());
         }
     }
 
@@ -147,14 +104,14 @@ internal sealed class ReplicaVerifier : IDisposable
     {
         lock (_lock)
         {
-            _schedule.Demand(_runtime.Time.GetTickMs());
+            _schedule.Demand(runtime.Time.GetTickMs());
         }
     }
 
     /// <summary>Forgets what is known about the content, because it is being replaced.</summary>
     public void Forget()
     {
-        _local.Forget();
+        local.Forget();
         lock (_lock)
         {
             _schedule.Doubt();
@@ -168,30 +125,28 @@ internal sealed class ReplicaVerifier : IDisposable
     public Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken) =>
         VerifyAsync(() => PlanAll(checksIndexes: true, repairs), caller, cancellationToken);
 
-    /// <summary>Commits an empty comparison, which shows that there is a majority and the leader accepts the caller.</summary>
-    /// <returns>Null, or why that has failed.</returns>
-    public async Task<Failure?> ProbeAsync(Caller caller) =>
-        (await _submit(new([], ChecksIndexes: false), caller) as WriteResult.NotDone)?.Failure;
+    /// <inheritdoc cref="VerificationRunner.ProbeAsync"/>
+    public Task<Failure?> ProbeAsync(Caller caller) => runner.ProbeAsync(caller);
 
     /// <summary>Compares one database. Nodes that do not show this node's content replace theirs, unless this node's is damaged.</summary>
     /// <inheritdoc cref="VerifyAsync(bool, Caller, CancellationToken)" path="/exception"/>
     public Task<VerifyAnswer> KeepAsync(string database, Caller caller, CancellationToken cancellationToken) =>
-        VerifyAsync(() => PlanOne(database) with { Kept = _self }, caller, cancellationToken);
+        VerifyAsync(() => PlanOne(database) with { Kept = self }, caller, cancellationToken);
 
     private async Task<VerifyAnswer> VerifyAsync(Func<VerificationPlan> plan, Caller caller, CancellationToken cancellationToken)
     {
-        await _runtime.EnterAsync(_operatorTurn, Timeout.InfiniteTimeSpan, cancellationToken);
+        await runtime.EnterAsync(_operatorTurn, Timeout.InfiniteTimeSpan, cancellationToken);
         var running = RunAsync();
-        _ = running.LogFailureAsync(_logger, "A verification");
+        _ = running.LogFailureAsync(logger, "A verification");
         return await running.WaitAsync(cancellationToken);
 
         async Task<VerifyAnswer> RunAsync()
         {
             try
             {
-                var run = _requested = Create(plan(), caller);
+                var run = _requested = runner.Create(plan(), caller);
                 run.Hurry();
-                return await Start(run);
+                return await runner.Start(run);
             }
             finally
             {
@@ -207,26 +162,26 @@ internal sealed class ReplicaVerifier : IDisposable
         switch (message)
         {
             case ComparisonRequest request:
-                _local.Answer(from, request);
+                local.Answer(from, request);
                 break;
             case DetailRequest request:
-                _local.Answer(from, request);
+                local.Answer(from, request);
                 break;
             case ComparisonEnd end:
                 // Closing files must not delay the connection's thread.
-                _ = _runtime.Run(() => _local.End(end.Index)).LogFailureAsync(_logger, "Ending a comparison");
+                _ = runtime.Run(() => local.End(end.Index)).LogFailureAsync(logger, "Ending a comparison");
                 break;
             case ComparisonReply reply:
-                _client.Receive(from, reply);
+                runner.Client.Receive(from, reply);
                 break;
             case DetailReply reply:
-                _client.Receive(reply);
+                runner.Client.Receive(reply);
                 break;
             case VerificationRequest request:
                 OnRequest(from, request);
                 break;
             case VerificationNotice notice:
-                OnResult(VerificationCodec.DecodeResult(notice.Result.Span, _runtime.Time.GetUtcNow()));
+                OnResult(VerificationCodec.DecodeResult(notice.Result.Span, runtime.Time.GetUtcNow()));
                 break;
             default:
                 throw new UnreachableException(message.GetType().Name);
@@ -237,7 +192,7 @@ internal sealed class ReplicaVerifier : IDisposable
     /// <param name="leader">The leader; null if this node should not ask for verifications now.</param>
     public void Sweep(NodeId? leader)
     {
-        _local.Sweep();
+        local.Sweep();
         if (leader is null)
         {
             return;
@@ -246,44 +201,29 @@ internal sealed class ReplicaVerifier : IDisposable
         VerificationRequest? request;
         lock (_lock)
         {
-            var now = _runtime.Time.GetTickMs();
-            request = _schedule.TakeRequest(now, _position.Applied);
-            if (leader == _self && request is null && Scheduled is null && _schedule.TakeRegular(now))
+            var now = runtime.Time.GetTickMs();
+            request = _schedule.TakeRequest(now, position.Applied);
+            if (leader == self && request is null && Scheduled is null && _schedule.TakeRegular(now))
             {
                 Schedule(PlanRegular());
             }
 
             if (_schedule.TakeSuspect(now) is { } name)
             {
-                _ = ExamineAsync(name).LogFailureAsync(_logger, "Comparing a database");
+                _ = ExamineAsync(name).LogFailureAsync(logger, "Comparing a database");
             }
         }
 
         if (request is not null)
         {
-            Send(leader.Value, request);
+            runner.Send(leader.Value, request);
         }
     }
-
-    /// <summary>Ends the verifications that this node coordinates, now and later.</summary>
-    public void Stop() => _stop.Cancel();
 
     public void Dispose()
     {
-        Stop();
-        _local.Forget();
-    }
-
-    private void Send(NodeId to, PeerMessage message)
-    {
-        if (to == _self)
-        {
-            Receive(to, (VerificationMessage)message);
-        }
-        else
-        {
-            _transport.Send(to, message);
-        }
+        runner.Stop();
+        local.Forget();
     }
 
     private void OnRequest(NodeId from, VerificationRequest request)
@@ -300,19 +240,18 @@ internal sealed class ReplicaVerifier : IDisposable
 
         if (missed is not null)
         {
-            Send(from, new VerificationNotice(VerificationCodec.Encode(missed)));
+            runner.Send(from, new VerificationNotice(VerificationCodec.Encode(missed)));
         }
     }
 
     private void OnResult(VerificationResult result)
     {
-        var isOfContent =
-            _local.HasContentOf(result.FirstIndex) && !(result.Database is { } file && _copies.IndexOf(file) >= result.FirstIndex);
+        var isOfContent = local.HasContentOf(result.FirstIndex, result.Database);
         lock (_lock)
         {
             if (result.Database is not { } name)
             {
-                isOfContent = _schedule.OnVerified(result, isOfContent, _databases.Files.Contains, _runtime.Time.GetTickMs());
+                isOfContent = _schedule.OnVerified(result, isOfContent, databases.Files.Contains, runtime.Time.GetTickMs());
                 if (result.Index == _lastOfAll?.Index)
                 {
                     // This node's request has crossed the result.
@@ -329,58 +268,44 @@ internal sealed class ReplicaVerifier : IDisposable
             _last = result.Database is null || result.HasFindings ? result : _last;
         }
 
-        _events.Finished(result, isOfContent);
+        events.Finished(result, isOfContent);
     }
 
-    private VerificationPlan PlanOne(string name) => new(VerificationScope.One, _position.Applied.Value, [name], _ => true, Repairs: true);
+    private VerificationPlan PlanOne(string name) => new(VerificationScope.One, position.Applied.Value, [name], _ => true, Repairs: true);
 
     private VerificationPlan PlanAll(bool checksIndexes, bool repairs) =>
-        new(VerificationScope.All, _position.Applied.Value, _databases.Files, _ => checksIndexes, repairs);
+        new(VerificationScope.All, position.Applied.Value, databases.Files, _ => checksIndexes, repairs);
 
     /// <summary>The caller holds the lock.</summary>
     private VerificationPlan PlanRegular()
     {
-        var listedAt = _position.Applied.Value;
-        var isScrubbed = _schedule.FindScrubbed(_runtime.Time.GetUtcNow());
-        var names = _databases
+        var listedAt = position.Applied.Value;
+        var isScrubbed = _schedule.FindScrubbed(runtime.Time.GetUtcNow());
+        var names = databases
             .FindChangedAfter(_schedule.ComparedUpTo)
-            .Union(_databases.Files.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
-        return new(VerificationScope.Changed, listedAt, [.. names.Order(_databases.Files.KeyComparer)], isScrubbed, Repairs: true);
+            .Union(databases.Files.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
+        return new(VerificationScope.Changed, listedAt, [.. names.Order(databases.Files.KeyComparer)], isScrubbed, Repairs: true);
     }
 
     /// <summary>The caller holds the lock.</summary>
     private void Schedule(VerificationPlan plan)
     {
-        var run = Create(plan);
-        _scheduled = (run, Start(run).LogFailureAsync(_logger, "A verification"));
+        var run = runner.Create(plan);
+        _scheduled = (run, runner.Start(run).LogFailureAsync(logger, "A verification"));
     }
 
     private async Task ExamineAsync(string name)
     {
         try
         {
-            await Start(Create(PlanOne(name)));
+            await runner.Start(runner.Create(PlanOne(name)));
         }
         finally
         {
             lock (_lock)
             {
-                _schedule.Examined(_runtime.Time.GetTickMs());
+                _schedule.Examined(runtime.Time.GetTickMs());
             }
-        }
-    }
-
-    private VerificationRun Create(VerificationPlan plan, Caller caller = default) =>
-        new(plan, _members, operation => _submit(operation, caller), _client, _local, _runtime.Time, Publish);
-
-    private Task<VerifyAnswer> Start(VerificationRun run) => _runtime.Run(() => run.RunAsync(_databases.ByteCount, _stop.Token));
-
-    private void Publish(VerificationResult result)
-    {
-        var notice = new VerificationNotice(VerificationCodec.Encode(result));
-        foreach (var node in _members().Members.Select(m => m.Id).Union([_self]).OrderBy(node => node == _self))
-        {
-            Send(node, notice);
         }
     }
 }

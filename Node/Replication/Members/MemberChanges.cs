@@ -1,38 +1,23 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Members;
 
-/// <summary>Changes the cluster's members, follows the membership in the log, and decides whether a node with a new log may vote.</summary>
-internal sealed partial class MemberChanges(
+/// <summary>Changes the cluster's members for operators, and knows when this node must leave the cluster. Thread safe.</summary>
+internal sealed class MemberChanges(
     NodeId self,
     NodeFolder folder,
-    TimeSpan formationTimeout,
-    TimeSpan requestTimeout,
-    ClusterSettings cluster,
-    RaftStorage storage,
-    MemberDirectory directory,
-    MembershipManager manager,
-    RaftLoop raft,
-    IPeerTransport transport,
+    RequestTimeouts timeouts,
+    MembershipRequests requests,
     NodeAvailability availability,
-    NodeRuntime runtime,
-    ILogger logger
+    NodeRuntime runtime
 )
 {
     private readonly TaskCompletionSource<string> _removed = runtime.NewCompletion<string>();
     private readonly TaskCompletionSource _expelled = runtime.NewCompletion();
-    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != self)], formationTimeout, runtime.Time)
-    {
-        ExpectsMoreNodes = cluster.HasSeeds,
-    };
-    private string? _loggedMembers;
-    private Member? _loggedPartner;
-    private bool _hasLoggedCluster;
     private volatile bool _isLeaving;
 
     /// <summary>Completes with the reason if this node must stop, because it is no longer a member.</summary>
@@ -58,49 +43,12 @@ internal sealed partial class MemberChanges(
     {
         _isLeaving = true;
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var change = manager.ChangeAsync(new RemoveChange(self), Caller.Node, waiting.Token);
+        var change = requests.ChangeAsync(new RemoveChange(self), Caller.Node, waiting.Token);
 
         // The leader sends a removed node no more entries, so the news often comes from the next handshake instead of the log.
         await Task.WhenAny(change, _expelled.Task);
         await runtime.CancelAsync(waiting);
         return WasRemoved ? null : await change;
-    }
-
-    /// <summary>Called every few dozen milliseconds.</summary>
-    public void Sweep()
-    {
-        manager.Sweep();
-        WatchFormation();
-        var partner = availability.ReplacedPartner;
-        if (partner is not null)
-        {
-            raft.GiveUp(partner);
-        }
-
-        if (partner is not null && partner != _loggedPartner)
-        {
-            _loggedPartner = partner;
-            LogContinuesAlone(partner.Id);
-        }
-    }
-
-    public void OnMembershipChanged(ClusterView view)
-    {
-        directory.Update(view.Membership, view.IsCommitted, view.IsNew);
-        if (view.IsCommitted && view.Membership.Removed.TryGetValue(self, out var logId) && logId == storage.LogId)
-        {
-            Expel($"node {self} was removed from this cluster");
-        }
-
-        if (view.Membership.ToString() is var members && members != _loggedMembers)
-        {
-            _loggedMembers = members;
-            LogMembers(members);
-            if (availability.IsMember && cluster.Upstream is { } upstream && view.Membership.Find(upstream) is null)
-            {
-                LogUnknownUpstream(upstream);
-            }
-        }
     }
 
     /// <summary>Stops this node, unless it is leaving. Its files may be outdated, and the cluster no longer counts on it.</summary>
@@ -132,10 +80,10 @@ internal sealed partial class MemberChanges(
 
     private async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
     {
-        using var timeout = runtime.Time.DeadlineAfter(requestTimeout).CancelAfter(cancellationToken, availability.Stopped);
+        using var timeout = timeouts.NewDeadline().CancelAfter(cancellationToken, availability.Stopped);
         try
         {
-            return await manager.ChangeAsync(change, caller, timeout.Token);
+            return await requests.ChangeAsync(change, caller, timeout.Token);
         }
         catch (OperationCanceledException) when (WasRemoved && change == new RemoveChange(self))
         {
@@ -151,64 +99,4 @@ internal sealed partial class MemberChanges(
             );
         }
     }
-
-    private void WatchFormation()
-    {
-        if (!storage.IsVotingSuspended || cluster.IsJoining)
-        {
-            return;
-        }
-
-        if (transport.HasMetCluster)
-        {
-            if (!availability.IsMember && !_hasLoggedCluster)
-            {
-                _hasLoggedCluster = true;
-                LogClusterExists();
-            }
-        }
-        else if (_formation.IsNewCluster(transport.IdentityOf))
-        {
-            raft.AllowVoting();
-        }
-        else if (_formation.TakeWarning() && _formation.Missing(transport.IdentityOf) is { Count: > 0 } missing)
-        {
-            var names = string.Join(
-                " and ",
-                missing.Select(m => directory.AddressOf(m) is { Length: > 0 } at ? $"node {m} at {at}" : $"node {m}")
-            );
-            LogForming(names);
-        }
-    }
-
-    [LoggerMessage(
-        EventId = 409,
-        Level = LogLevel.Information,
-        Message = "This node's log is new. Waiting for {Missing} to determine whether the cluster is also new."
-    )]
-    private partial void LogForming(string missing);
-
-    [LoggerMessage(
-        EventId = 419,
-        Level = LogLevel.Information,
-        Message = "This node's log is new, but the cluster is not. Waiting for its leader to add this node."
-    )]
-    private partial void LogClusterExists();
-
-    [LoggerMessage(
-        EventId = 472,
-        Level = LogLevel.Warning,
-        Message = "The upstream, node {Upstream}, is not a member of the cluster. This replica gets the writes from the leader."
-    )]
-    private partial void LogUnknownUpstream(NodeId upstream);
-
-    [LoggerMessage(
-        EventId = 437,
-        Level = LogLevel.Warning,
-        Message = "Node {Peer}, the only other voter, was started with a new log. This node continues alone until that one has caught up."
-    )]
-    private partial void LogContinuesAlone(NodeId peer);
-
-    [LoggerMessage(EventId = 408, Level = LogLevel.Information, Message = "Cluster members: {Members} (non-voters in brackets).")]
-    private partial void LogMembers(string members);
 }

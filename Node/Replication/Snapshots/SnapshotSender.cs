@@ -13,21 +13,11 @@ namespace DistDb.Node.Replication.Snapshots;
 /// Gives peers snapshots of this node's files while they are in use (ADR 7). It keeps a read transaction for each, and reads the chunks
 /// when they are requested, so it needs no room for a copy. Thread safe.
 /// </summary>
-/// <param name="pin">Takes a read snapshot of a file that includes an entry; returns null if that is not possible now.</param>
-/// <param name="originOf">Returns the <see cref="SnapshotOffer.Origin"/> of a file; null if it must not be copied.</param>
-/// <param name="onDamage">Called with a file that cannot be read, and the reason.</param>
-/// <param name="termAt">Returns the term of an entry.</param>
-/// <param name="currentTerm">Returns this node's term.</param>
 /// <param name="send">Sends a message to a peer.</param>
 /// <param name="problem">Called with problems that an operator should know about.</param>
 /// <param name="instruments">Metrics, or null.</param>
 internal sealed class SnapshotSender(
-    DatabaseSet databases,
-    Func<string, LogIndex, Task<PinnedDatabases?>> pin,
-    Func<string, ulong?> originOf,
-    Action<string, string> onDamage,
-    Func<LogIndex, Term> termAt,
-    Func<Term> currentTerm,
+    SnapshotSource source,
     Action<NodeId, PeerMessage> send,
     Action<string> problem,
     NodeRuntime runtime,
@@ -70,7 +60,7 @@ internal sealed class SnapshotSender(
     public async Task OfferAsync(NodeId to, SnapshotRequest request)
     {
         var name = request.Database;
-        if (originOf(name) is null || !databases.Files.Contains(name))
+        if (!source.Has(name))
         {
             return;
         }
@@ -165,12 +155,7 @@ internal sealed class SnapshotSender(
             problem($"Node {to} could not be sent a snapshot, and will ask again. {error.Message}");
         }
 
-        var path = error is StorageFailedException { IsDamage: true } failed ? failed.Path : (error as DatabaseTamperedException)?.Path;
-        if (databases.NameOf(path) is { } damaged)
-        {
-            // A comparison could not confirm this: it needs a majority, which may need this snapshot.
-            onDamage(damaged, error.Message);
-        }
+        source.OnFailure(error);
     }
 
     private Snapshot? Find(Predicate<Snapshot> isIt)
@@ -203,23 +188,17 @@ internal sealed class SnapshotSender(
         PinnedDatabases? content = null;
         try
         {
-            content = await pin(name, request.MinIndex);
+            content = await source.PinAsync(name, request.MinIndex);
             if (content?.Names is not [_])
             {
                 return null;
             }
 
-            // The term is read after the pin: everything in the snapshot was committed in this term or earlier.
-            var index = new LogIndex(content.Index);
-            var byteCount = content.Open(name).BeginPages(ChunkBytes);
-            var offer = new SnapshotOffer(runtime.NextRandom(), name, index, termAt(index), currentTerm(), byteCount)
-            {
-                Positions = name == DatabaseName.Cluster ? content.Positions : new Dictionary<string, long>(),
-            };
+            var offer = source.CreateOffer(runtime.NextRandom(), name, content);
             lock (_lock)
             {
                 // Only now, because the file may have been found bad while its lane reached the snapshot's entry.
-                if (_isDisposed || originOf(name) is not { } origin)
+                if (_isDisposed || source.OriginOf(name) is not { } origin)
                 {
                     return null;
                 }

@@ -9,7 +9,7 @@ internal sealed class NodeActivity(
     RunningReads reads,
     PendingWrites pending,
     TransactionRegistry transactions,
-    WriteWorkers writes,
+    LeaderWrites writes,
     StatementStatistics statistics
 )
 {

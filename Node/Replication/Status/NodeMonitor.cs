@@ -5,7 +5,13 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Status;
 
 /// <summary>Reads the state of all parts of the replica, for operators and for the peers. It changes nothing. Thread safe.</summary>
-internal sealed class NodeMonitor(Replica replica, NodeReadiness readiness, RequestMeter meter, ReplicationOptions options, IPeerTransport transport)
+internal sealed class NodeMonitor(
+    Replica replica,
+    NodeReadiness readiness,
+    RequestMeter meter,
+    ReplicationOptions options,
+    IPeerTransport transport
+)
 {
     /// <summary>The current state, from memory.</summary>
     public NodeView View =>
@@ -24,7 +30,7 @@ internal sealed class NodeMonitor(Replica replica, NodeReadiness readiness, Requ
             IsReady = readiness.IsReady,
             Verification = replica.Verifier.Last,
             VerificationProgress = replica.Verifier.Progress,
-            Repair = replica.Repair.Repair,
+            Repair = replica.RepairStatus.View,
             HasUnconfirmedCopies = replica.Copies.HasUnconfirmed,
             ArchivedIndex = replica.Archiver?.StoredIndex,
             Archive = replica.Archiver?.View,
@@ -45,10 +51,15 @@ internal sealed class NodeMonitor(Replica replica, NodeReadiness readiness, Requ
     {
         // A node that needs a snapshot cannot take over, however good its files are.
         var trouble = Math.Max(replica.Health.Trouble, replica.Requests.LacksEntries ? int.MaxValue - 1 : 0);
-        var report = new NodeReport(options.Runtime.Time.GetUtcNow().ToUnixTimeMilliseconds(), trouble, status, replica.Disks.Report(replica.Position.Applied))
+        var report = new NodeReport(
+            options.Runtime.Time.GetUtcNow().ToUnixTimeMilliseconds(),
+            trouble,
+            status,
+            replica.Disks.Report(replica.Position.Applied)
+        )
         {
             Doubted = [.. replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.DoubtedMax)],
-            Holdings = replica.Retention.Holdings,
+            Holdings = replica.Holdings.Own,
             IsCopying = replica.Receiver.Progress is not null,
         };
 
@@ -62,7 +73,7 @@ internal sealed class NodeMonitor(Replica replica, NodeReadiness readiness, Requ
 
     private NodeCounters ReadCounters()
     {
-        var (writes, batches) = replica.Writes.Applied.Counts;
+        var (writes, batches) = replica.Applied.Counts;
         return new(replica.Log.SyncCount, writes, batches, replica.Pending.Count, meter.Reads, meter.ReadP99Ms, meter.WriteP99Ms);
     }
 

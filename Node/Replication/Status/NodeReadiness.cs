@@ -1,24 +1,37 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Disk;
-using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
-using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Status;
 
 /// <summary>Whether this node is ready to serve clients. Thread safe.</summary>
-internal sealed class NodeReadiness(DatabaseSet databases, RaftLoop raft, WriteWorkers writes, HealthMonitor health, RepairCoordinator repair, PeerReports reports, LeaderPreference preference, ReplicaProgress progress, NodeAvailability availability)
+internal sealed class NodeReadiness(
+    DatabaseSet databases,
+    RaftLoop raft,
+    AppliedState applied,
+    HealthMonitor health,
+    RepairStatus repair,
+    PeerReports reports,
+    LeaderPreference preference,
+    ReplicaProgress progress,
+    NodeAvailability availability
+)
 {
     /// <inheritdoc cref="NodeAvailability.AwaitsRestore"/>
     public bool AwaitsRestore => availability.AwaitsRestore;
 
     /// <summary>Whether this node can serve writes and strong reads.</summary>
     public bool IsReady =>
-        !availability.HasFailed && IsUpToDate && !AwaitsRestore && !IsInDoubt && !IsLeaderDoubted && !raft.LacksMajority && !progress.IsStalled;
+        !availability.HasFailed
+        && IsUpToDate
+        && !AwaitsRestore
+        && !IsInDoubt
+        && !IsLeaderDoubted
+        && !raft.LacksMajority
+        && !progress.IsStalled;
 
     /// <summary>
     /// Whether clients should use another node because of this one's files. Not if the others are as badly off and some database works: a
@@ -33,7 +46,7 @@ internal sealed class NodeReadiness(DatabaseSet databases, RaftLoop raft, WriteW
     /// <summary>Whether a leader is known, and the databases are nearly up to date.</summary>
     public bool IsUpToDate =>
         raft.Leadership.Leader is not null
-        && writes.Applied.ClusterId != Guid.Empty
+        && applied.ClusterId != Guid.Empty
         && progress.IsCaughtUp
         && availability.IsMember
         && health.CanServe(DatabaseName.Cluster);
@@ -47,19 +60,18 @@ internal sealed class NodeReadiness(DatabaseSet databases, RaftLoop raft, WriteW
                 "This node leads, but cannot commit: too many voters are down, or need a snapshot to catch up.",
             ReadinessAspect.Leader when IsLeaderDoubted =>
                 $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is in doubt; see its status.",
-            ReadinessAspect.Membership or ReadinessAspect.Progress when writes.Repair is not null && !progress.IsReceiving => null,
-            ReadinessAspect.Membership when writes.Applied.ClusterId == Guid.Empty =>
+            ReadinessAspect.Membership or ReadinessAspect.Progress when repair.IsReplacingAll && !progress.IsReceiving => null,
+            ReadinessAspect.Membership when applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
             ReadinessAspect.Progress => progress.FindProblem(),
-            ReadinessAspect.Content when IsInDoubt => repair.Repair is { } task
+            ReadinessAspect.Content when IsInDoubt => repair.View is { } task
                 ? $"{task.Reason} {task.Step}"
                 : "This node's data differs from the majority's. Run distdb verify --repair.",
             ReadinessAspect.Content when AwaitsRestore =>
-                $"This node waits for the cluster's data (--restore-from); see the log of node {writes.Applied.Rules.Master}.",
+                $"This node waits for the cluster's data (--restore-from); see the log of node {applied.Rules.Master}.",
             _ => null,
         };
 
     private bool IsUsable(string database) => database != DatabaseName.HistoryQuery.Value && health.IsTrusted(database);
-
 }

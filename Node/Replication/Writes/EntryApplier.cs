@@ -11,8 +11,8 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Applies entries of the log to their lane, on every node: with the effect that was recorded, or that a majority sees. Consecutive entries
-/// of a database share a SQLite commit if they can. All workers use it at once.
+/// Applies entries of the log to their lane, on every node: with the effect that the leader recorded. Consecutive entries of a database
+/// share a SQLite commit if they can. All workers use it at once.
 /// </summary>
 internal sealed class EntryApplier(
     DatabaseSet databases,
@@ -21,10 +21,8 @@ internal sealed class EntryApplier(
     PendingWrites pending,
     ReplicaPosition position,
     AppliedState applied,
-    LocalReplayResults replayed,
     HealthMonitor health,
     NodeInstruments instruments,
-    IWriteEvents events,
     NodeRuntime runtime
 )
 {
@@ -65,7 +63,7 @@ internal sealed class EntryApplier(
     /// room on the disk.
     /// </summary>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
-    /// <see cref="OnMismatch"/>.</exception>
+    /// <see cref="DivergentEntries.OnMismatch"/>.</exception>
     public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
     {
         var (run, started) = (new Run(entries[0].Scope, worker.Interruption), runtime.Time.GetTimestamp());
@@ -198,48 +196,6 @@ internal sealed class EntryApplier(
         }
     }
 
-    /// <summary>Either this node's file is bad or the leader's was. Its lane waits until the voters have decided.</summary>
-    public void OnMismatch(Worker worker, ReplayMismatchException e)
-    {
-        if (!scheduler.Mismatched(worker, new(e.Entry)))
-        {
-            return;
-        }
-
-        var (name, now) = (worker.Step!.Scope!.Lane, runtime.Time.GetUtcNow());
-        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name);
-        health.Update(name, file => file.Diverged(divergence));
-        events.Diverged(divergence);
-    }
-
-    /// <summary>A majority sees the same effect as this node, so the entry is applied with it. This is never interrupted.</summary>
-    public void Overrule(Worker worker, LaneEntry next)
-    {
-        var divergence = health.Of(next.Scope.Lane).Divergence!;
-        var batch = (WriteBatch)Read(next.Index).ReadCommand()!;
-        databases.RecordOverruled(next.Index.Value, divergence.Effect);
-        replayed.Overrule(divergence);
-        List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
-        foreach (var (id, outcome) in Apply(EntryContext.Of(next.Index.Value, batch), batch))
-        {
-            if (outcome is WriteOutcome.Succeeded { Results: var results })
-            {
-                own.Add((id, results));
-            }
-            else
-            {
-                pending.Refused(id, next.Term, ((WriteOutcome.Failed)outcome).Failure);
-            }
-        }
-
-        var overruled = new OpenEntry(next.Scope, next.Index, next.Term, own) { IsFromLog = true };
-        applied.Count(batch.Writes.Count);
-        scheduler.Opened(worker, overruled);
-        scheduler.Applied(worker, overruled);
-        health.Update(divergence.Database, file => file.DivergenceEnded());
-        events.Overruled(divergence);
-    }
-
     /// <summary>Waits until the disk has more room than an attempt had, so that a large entry is not executed again and again.</summary>
     private void AwaitRoom(Worker worker, long bytes)
     {
@@ -247,7 +203,8 @@ internal sealed class EntryApplier(
         { }
     }
 
-    private Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];
+    /// <summary>Reads one entry from the log.</summary>
+    public Entry Read(LogIndex index) => log.Read(index, index, bytesMax: 0)[0];
 
     private void Record(IEnumerable<Entry> entries) =>
         databases.Record(
@@ -257,7 +214,8 @@ internal sealed class EntryApplier(
             select (entry.Index.Value, batch)
         );
 
-    private void Commit(EntryTransaction transaction)
+    /// <summary>Commits a SQLite transaction, and updates the node's state if its entry was an operation.</summary>
+    public void Commit(EntryTransaction transaction)
     {
         databases.Commit(transaction);
         if (transaction.Name == DatabaseName.Cluster)
@@ -348,53 +306,6 @@ internal sealed class EntryApplier(
             {
                 run.Own.Add((command.Id, results));
             }
-        }
-    }
-
-    /// <summary>Executes and commits an entry with the effect that it has on this node.</summary>
-    /// <returns>The outcomes of writes that clients of this node wait for.</returns>
-    private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, WriteBatch batch)
-    {
-        var writes = batch.Writes;
-        // Writes at which SQLite rolls back the whole entry. The entry is executed again without them.
-        Dictionary<int, WriteOutcome> leftOut = [];
-        while (true)
-        {
-            List<(WriteId, WriteOutcome)> own = [];
-            var transaction = databases.Begin(batch.Scope.Lane, context)!;
-            for (var i = 0; i < writes.Count && !transaction.Writer.TransactionLost; i++)
-            {
-                var id = writes[i].Command.Id;
-                var isAwaited = pending.IsAwaited(id);
-                if (!leftOut.TryGetValue(i, out var outcome))
-                {
-                    outcome = transaction.Apply(writes[i], i, isAwaited && pending.NeedsRows(id));
-                    if (transaction.Writer.TransactionLost)
-                    {
-                        leftOut.Add(i, outcome);
-                    }
-                }
-
-                if (isAwaited)
-                {
-                    own.Add((id, outcome));
-                }
-            }
-
-            try
-            {
-                if (!transaction.Writer.TransactionLost)
-                {
-                    Commit(transaction);
-                    return own;
-                }
-            }
-            catch (ReplayMismatchException e) when (leftOut.Count < writes.Count)
-            {
-                leftOut = writes.Index().ToDictionary(write => write.Index, WriteOutcome (_) => new WriteOutcome.Failed(e.CommitFailure!));
-            }
-
-            transaction.Rollback();
         }
     }
 

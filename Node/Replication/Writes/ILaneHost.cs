@@ -4,7 +4,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// What the <see cref="WriteScheduler"/> needs from the <see cref="WriteWorkers"/>. It calls these members under its
+/// What the <see cref="WriteScheduler"/> needs from its node (<see cref="LaneHost"/>). It calls these members under its
 /// lock, so they must neither wait nor call it.
 /// </summary>
 internal interface ILaneHost

@@ -23,7 +23,7 @@ public sealed class LogRetentionTests
         static Holdings? Parse(string voter) =>
             long.TryParse(voter.TrimEnd('*'), out var last) ? new(new(last), new(last), voter.Count('*')) : null;
 
-        LogRetention.FindDispensable([.. voters.Split(' ').Select(Parse)]).Should().Be(new LogIndex(dispensable));
+        MemberHoldings.FindDispensable([.. voters.Split(' ').Select(Parse)]).Should().Be(new LogIndex(dispensable));
     }
 
     [Theory]

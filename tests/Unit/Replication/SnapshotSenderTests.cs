@@ -6,7 +6,6 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Transport;
-using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Extensions.Time.Testing;
 
@@ -35,12 +34,14 @@ public sealed class SnapshotSenderTests : IDisposable
         Write("CREATE TABLE t(a)");
         Write("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) INSERT INTO t SELECT randomblob(3000) FROM n");
         _sender = new(
-            _databases,
-            (name, _) => Task.FromResult<PinnedDatabases?>(_databases.PinNow([name])),
-            _ => _origin,
-            (_, reason) => _problems.Enqueue(reason),
-            index => index >= _logBase ? new(2) : throw new ArgumentOutOfRangeException(nameof(index)),
-            () => new(7),
+            new(
+                _databases,
+                (name, _) => Task.FromResult<PinnedDatabases?>(_databases.PinNow([name])),
+                _ => _origin,
+                (_, reason) => _problems.Enqueue(reason),
+                index => index >= _logBase ? new(2) : throw new ArgumentOutOfRangeException(nameof(index)),
+                () => new(7)
+            ),
             (_, message) => _sent.Enqueue(message),
             _problems.Enqueue,
             new(_time)

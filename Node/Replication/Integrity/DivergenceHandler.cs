@@ -1,0 +1,172 @@
+using System.Collections.Concurrent;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>
+/// Acts on the votes about an entry whose effect differs between nodes: the lane continues if the majority agrees with this node, and its
+/// file is replaced if not. <see cref="DivergenceResolver"/> collects the votes.
+/// </summary>
+internal sealed partial class DivergenceHandler(
+    DatabaseSet databases,
+    HealthMonitor health,
+    MemberDirectory directory,
+    WriteScheduler scheduler,
+    DivergenceResolver resolver,
+    ReplicaVerifier verifier,
+    BadFiles badFiles,
+    TimeProvider time,
+    ILogger logger
+)
+{
+    /// <summary>Votes usually arrive at once. Only longer waits are logged.</summary>
+    private const long PatienceMs = 2000;
+
+    // The databases whose content here is right by an operator's decision, while that is carried out.
+    private readonly ConcurrentDictionary<string, bool> _kept = [];
+
+    // As of the last sweep: the entries that nodes disagree about, and those of them that were logged.
+    private volatile IReadOnlyList<OpenQuestion> _questions = [];
+    private LogIndex[] _logged = [];
+
+    /// <summary>Whether an operator's choice of this node's content is being carried out. Thread safe.</summary>
+    public bool IsKept(string database) => _kept.ContainsKey(database);
+
+    /// <summary>Lets undecided entries of a database pass with this node's result. False if that has already begun. Thread safe.</summary>
+    public bool TryBeginKeeping(string database) => _kept.TryAdd(database, true);
+
+    /// <summary>Reverses <see cref="TryBeginKeeping"/>.</summary>
+    public void EndKeeping(string database) => _kept.TryRemove(database, out _);
+
+    /// <summary>Called by a worker.</summary>
+    public void OnDiffered(Divergence divergence)
+    {
+        if (directory.Membership.Voters.Any(v => v != directory.Self))
+        {
+            LogDiffers(divergence.Reason);
+        }
+        else if (divergence.IsOfCommit)
+        {
+            scheduler.Overrule(divergence.Index);
+        }
+        else
+        {
+            // There is no other node, so the result recorded in the log decides.
+            scheduler.Repair(new(divergence.Reason, divergence.Database));
+        }
+    }
+
+    /// <summary>Called by a worker.</summary>
+    public void OnOverruled(Divergence divergence)
+    {
+        if (!_kept.ContainsKey(divergence.Database))
+        {
+            LogOverruled(divergence.Index);
+        }
+
+        verifier.Demand();
+    }
+
+    /// <summary>Acts on the votes that have arrived. Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        var now = time.GetTickMs();
+        _questions = resolver.Sweep(now);
+        List<LogIndex> undecided = [];
+        foreach (var question in _questions)
+        {
+            if (question.Majority == question.Own || (question.Majority is null && _kept.ContainsKey(question.Database)))
+            {
+                scheduler.Overrule(question.Index);
+            }
+            else if (question.Majority is { } majority)
+            {
+                var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
+                var reason = $"{DescribeDifference(question)} A majority of the voters observed {what}: {question.Votes.Describe()}.";
+                badFiles.Discard(question.Database, reason, question.Votes.Opponents(majority));
+            }
+            else if (now - question.SinceMs >= PatienceMs)
+            {
+                undecided.Add(question.Index);
+                OnUndecided(question);
+            }
+        }
+
+        _logged = [.. undecided];
+    }
+
+    /// <summary>The state of a database that waits for the voters. Thread safe.</summary>
+    public RepairView Describe(string name)
+    {
+        var file = health.Of(name);
+        var question = _questions.FirstOrDefault(question => question.Database == name);
+        return new(
+            file.Divergence?.Reason ?? $"Another node observed a different result of a log entry in the database \"{name}\".",
+            file.Divergence?.Since ?? time.GetUtcNow().AddMilliseconds((question?.SinceMs - time.GetTickMs()) ?? 0),
+            question switch
+            {
+                null => "The voters are being asked.",
+                { Majority: null } => DescribeUndecided(question),
+                _ when question.Majority == question.Own => "A majority observed the same result as this node, which resumes immediately.",
+                _ => "A majority observed a different result, so the bad file will be moved aside.",
+            },
+            QuarantineFolder: null
+        );
+    }
+
+    private void OnUndecided(OpenQuestion question)
+    {
+        if (!_logged.Contains(question.Index))
+        {
+            LogUndecided(question.Index, DescribeUndecided(question));
+        }
+
+        if (scheduler.BlocksOperation(question.Database))
+        {
+            badFiles.Discard(
+                question.Database,
+                $"{DescribeDifference(question)} The database was dropped or restored before the decision.",
+                []
+            );
+        }
+    }
+
+    private string DescribeDifference(OpenQuestion question) =>
+        health.Of(question.Database).Divergence?.Reason
+        ?? $"The data in {databases.PathOf(question.Database)} is wrong: entry {question.Index} had another result on other nodes.";
+
+    private static string DescribeUndecided(OpenQuestion question) =>
+        $"{question.Votes.Quorum} of {question.Votes.VoterCount} voters must observe the same result. So far: {question.Votes.Describe()}. "
+        + "Nothing was changed. Start the missing nodes (a copy of another node's file does not count), or "
+        + (
+            question.Database == DatabaseName.Cluster
+                ? "stop the node that you consider damaged and start it once with --rebuild."
+                : $"choose a node's data with distdb verify --keep NODE --database {question.Database}."
+        );
+
+    [LoggerMessage(
+        EventId = 430,
+        Level = LogLevel.Error,
+        Message = "{Reason} This node rejects requests for that database until a majority of the voters confirms a result."
+    )]
+    private partial void LogDiffers(string reason);
+
+    [LoggerMessage(
+        EventId = 431,
+        Level = LogLevel.Warning,
+        Message = "At entry {Index}, a majority observed the same result as this node, so the leader's recorded result is "
+            + "wrong. This node accepts requests again."
+    )]
+    private partial void LogOverruled(LogIndex index);
+
+    [LoggerMessage(
+        EventId = 432,
+        Level = LogLevel.Error,
+        Message = "The result of entry {Index} is undecided; strong reads and writes of its database wait: {State}"
+    )]
+    private partial void LogUndecided(LogIndex index, string state);
+}

@@ -1,0 +1,60 @@
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>Transfers leadership away from a node whose files or disk keep it from executing writes (ADR 44).</summary>
+internal sealed partial class LeaderHandover(
+    ReplicationOptions options,
+    HealthMonitor health,
+    RaftLoop raft,
+    BadFileRemover remover,
+    LeaderPreference preference,
+    ILogger logger
+)
+{
+    private const long TransferAgainMs = 1000;
+
+    /// <summary>If only some databases wait. All wait during an attempt, which fails if the successor is far behind.</summary>
+    private const long TransferRarelyMs = 10_000;
+
+    /// <summary>Votes and small copies usually arrive at once. Only a longer wait is worth an election.</summary>
+    private const long PatienceMs = 2000;
+
+    private long _transferAtMs = long.MinValue / 2;
+    private long _soundAtMs = options.Runtime.Time.GetTickMs();
+
+    /// <summary>
+    /// If this node leads, transfers leadership and waits a moment for that. A worker calls it before it discards all files.
+    /// </summary>
+    public void TransferNow()
+    {
+        if (raft.Leadership.IsLeader)
+        {
+            LogTransfers();
+            _ = options.Runtime.TryWait(raft.TransferLeadershipAsync(), options.TransferTimeout);
+        }
+    }
+
+    /// <summary>Transfers leadership if this leader cannot do its work, and another node can. Called regularly.</summary>
+    public void Sweep()
+    {
+        var now = options.Runtime.Time.GetTickMs();
+        _soundAtMs = health.FindFailing(null, file => file.IsSound) is null ? now : _soundAtMs;
+        if (!raft.Leadership.IsLeader || now - _transferAtMs <= TransferAgainMs)
+        {
+            return;
+        }
+
+        // An election ends the transactions of all databases, so one database must have waited for a while.
+        var hasWaited = now - _soundAtMs >= PatienceMs && now - _transferAtMs >= TransferRarelyMs;
+        if (remover.Repair is not null || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom)
+        {
+            _transferAtMs = now;
+            _ = raft.TransferLeadershipAsync();
+        }
+    }
+
+    [LoggerMessage(EventId = 425, Level = LogLevel.Information, Message = "Repair: transferring leadership first.")]
+    private partial void LogTransfers();
+}

@@ -1,0 +1,145 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
+using DistDb.Node.Telemetry;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>
+/// Acts on the results of comparisons: confirms this node's copies, and has the files replaced that were outvoted (ADR 9).
+/// </summary>
+internal sealed partial class VerdictHandler(
+    MemberDirectory directory,
+    HealthMonitor health,
+    CopyRecords copies,
+    ReplicaVerifier verifier,
+    DivergenceResolver resolver,
+    BadFiles badFiles,
+    NodeInstruments instruments,
+    TimeProvider time,
+    ILogger logger
+)
+{
+    private NodeId Self => directory.Self;
+
+    /// <summary>The <see cref="Transport.SnapshotOffer.Origin"/> of a file for another node; null if it must not be copied.</summary>
+    public ulong? OriginOfCopy(string name) =>
+        !health.IsTrusted(name) ? null
+        : copies.OriginOf(name) is var origin && origin == copies.LogId && verifier.IsConfirmed(name) ? 0
+        : origin;
+
+    /// <summary>A verification has ended, or has compared a database alone.</summary>
+    /// <param name="result">The result.</param>
+    /// <param name="isOfContent">Whether it is about this node's current content.</param>
+    public void OnVerified(VerificationResult result, bool isOfContent)
+    {
+        if (isOfContent && result.Scope != VerificationScope.Changed && result.HealthOf(Self) == ComparisonVerdict.Healthy)
+        {
+            copies.Confirm(result.Database, result.FirstIndex);
+            if (result.Database is null && copies.HasUnconfirmed)
+            {
+                // A copy has arrived during the verification.
+                verifier.Demand();
+            }
+
+            foreach (var name in health.Files.Keys.Where(name => name == (result.Database ?? name)))
+            {
+                health.Update(name, file => file.FoundEqual());
+            }
+        }
+
+        if (result.Database is { } database)
+        {
+            OnCompared(result, database, isOfContent);
+            return;
+        }
+
+        instruments.Verified(result.OutcomeName, result.Duration);
+        var healthyCount = result.Nodes.Count(n => n.Health == ComparisonVerdict.Healthy);
+        LogVerified(result.DatabaseCount, result.Index, (long)result.Duration.TotalMilliseconds, healthyCount, result.Nodes.Count);
+        if (result.Nodes.FirstOrDefault(n => n.Node == Self)?.Problem is { } problem)
+        {
+            LogUnchecked(problem);
+        }
+    }
+
+    private static string Describe(VerificationResult result)
+    {
+        var nodes = result.Nodes.Select(n =>
+            n.Health switch
+            {
+                ComparisonVerdict.Damaged => $"node {n.Node} is damaged ({n.Damage})",
+                ComparisonVerdict.Differs => $"node {n.Node} differs",
+                ComparisonVerdict.Silent => $"node {n.Node} was not compared ({n.Problem})",
+                ComparisonVerdict.Undecided => $"node {n.Node} is undecided",
+                _ => $"node {n.Node} is healthy",
+            }
+        );
+        var tables = result.Differences.Select(d =>
+            d.Keys.Count == 0 ? $"table {d.Table}: {d.Detail}" : $"table {d.Table}: {d.Detail}, {string.Join("; ", d.Keys)}"
+        );
+        return string.Join("; ", nodes.Concat(tables));
+    }
+
+    private void OnCompared(VerificationResult result, string database, bool isOfContent)
+    {
+        if (result.Outcome == VerificationOutcome.NoMajority)
+        {
+            LogNoMajority(database, result.Index, Describe(result));
+        }
+        else if (result.HasFindings)
+        {
+            LogDifferences(database, result.Index, Describe(result));
+        }
+
+        NodeId[] healthy = [.. result.Nodes.Where(n => n.Health == ComparisonVerdict.Healthy).Select(n => n.Node)];
+        if (result.IsOperatorsChoice)
+        {
+            resolver.Forget(database, time.GetTickMs());
+            if (!healthy.Contains(Self))
+            {
+                var reason =
+                    $"At entry {result.Index}, an operator has chosen the database \"{database}\" of {RepairCoordinator.Names(healthy)}.";
+                badFiles.Discard(database, reason, [.. directory.Peers.Except(healthy)]);
+            }
+
+            return;
+        }
+
+        // A single node has no healthy peer, and stops.
+        if (!isOfContent || result.HealthOf(Self) < ComparisonVerdict.Differs || (healthy.Length == 0 && result.Nodes.Count > 1))
+        {
+            return;
+        }
+
+        badFiles.MarkOutvoted(database);
+        if (result.Repairs)
+        {
+            var what = result.Nodes.Single(n => n.Node == Self).Damage is { } damage
+                ? $"is damaged ({damage})"
+                : $"differs from the majority ({RepairCoordinator.Names(healthy)})";
+            NodeId[] unfit = [.. result.Nodes.Where(n => n.Health >= ComparisonVerdict.Differs).Select(n => n.Node)];
+            badFiles.Discard(database, $"At entry {result.Index}, this node's database \"{database}\" {what}.", unfit);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = 420,
+        Level = LogLevel.Information,
+        Message = "Verified {Databases} databases up to entry {Index} in {Ms} ms: {Healthy} of {Count} nodes have identical data."
+    )]
+    private partial void LogVerified(int databases, LogIndex index, long ms, int healthy, int count);
+
+    [LoggerMessage(EventId = 421, Level = LogLevel.Error, Message = "Comparison of \"{Database}\" at entry {Index}: {Findings}.")]
+    private partial void LogDifferences(string database, LogIndex index, string findings);
+
+    [LoggerMessage(
+        EventId = 422,
+        Level = LogLevel.Error,
+        Message = "The comparison of \"{Database}\" at entry {Index} found no majority of nodes with identical data, so nothing was "
+            + "changed: {Findings}."
+    )]
+    private partial void LogNoMajority(string database, LogIndex index, string findings);
+
+    [LoggerMessage(EventId = 434, Level = LogLevel.Information, Message = "This node was not compared completely, because {Problem}.")]
+    private partial void LogUnchecked(string problem);
+}

@@ -1,0 +1,59 @@
+using System.Diagnostics.CodeAnalysis;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>Runs the verifications that this node coordinates, and publishes their results to all members. Thread safe.</summary>
+/// <param name="submit">Appends a comparison to the log.</param>
+/// <param name="send">Sends a message to a node, which may be this one.</param>
+/// <param name="isConnected">Returns whether a peer is connected.</param>
+/// <param name="local">This node's part of the comparisons.</param>
+[SuppressMessage("Design", "CA1001", Justification = "The source has no timer, and a run may begin after the stop.")]
+internal sealed class VerificationRunner(
+    MemberDirectory directory,
+    DatabaseSet databases,
+    Func<CompareOperation, Caller, Task<WriteResult>> submit,
+    Action<NodeId, PeerMessage> send,
+    Func<NodeId, bool> isConnected,
+    LocalComparisons local,
+    NodeRuntime runtime
+)
+{
+    private readonly CancellationTokenSource _stop = new();
+
+    /// <summary>Asks the nodes for their reports, and receives the replies.</summary>
+    public ComparisonClient Client { get; } = new(node => node == directory.Self || isConnected(node), send, runtime);
+
+    /// <summary>Sends a message to a node, which may be this one.</summary>
+    public void Send(NodeId to, PeerMessage message) => send(to, message);
+
+    /// <summary>Commits an empty comparison, which shows that there is a majority and the leader accepts the caller.</summary>
+    /// <returns>Null, or why that has failed.</returns>
+    public async Task<Failure?> ProbeAsync(Caller caller) =>
+        (await submit(new([], ChecksIndexes: false), caller) as WriteResult.NotDone)?.Failure;
+
+    /// <summary>Ends the verifications that this node coordinates, now and later.</summary>
+    public void Stop() => _stop.Cancel();
+
+    /// <summary>Creates a run, which has not begun.</summary>
+    public VerificationRun Create(VerificationPlan plan, Caller caller = default) =>
+        new(plan, () => directory.Membership, operation => submit(operation, caller), Client, local, runtime.Time, Publish);
+
+    /// <summary>Begins a run on another thread.</summary>
+    public Task<VerifyAnswer> Start(VerificationRun run) => runtime.Run(() => run.RunAsync(databases.ByteCount, _stop.Token));
+
+    private void Publish(VerificationResult result)
+    {
+        var notice = new VerificationNotice(VerificationCodec.Encode(result));
+        foreach (var node in directory.Membership.Members.Select(m => m.Id).Union([directory.Self]).OrderBy(node => node == directory.Self))
+        {
+            send(node, notice);
+        }
+    }
+}

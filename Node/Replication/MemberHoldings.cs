@@ -1,0 +1,48 @@
+using DistDb.Node.Database;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Members;
+using DistDb.Node.Storage;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>Which entries and databases the members have, and so which entries they no longer need (ADR 44). Thread safe.</summary>
+internal sealed class MemberHoldings(
+    RaftStorage log,
+    RaftLoop raft,
+    DatabaseSet databases,
+    MemberDirectory directory,
+    PeerReports reports,
+    CopyRecords copies
+)
+{
+    /// <summary>What this node has.</summary>
+    /// <remarks>A snapshot makes databases missing before it advances the log, so the indexes must be read first.</remarks>
+    public Holdings Own =>
+        new(raft.CommitIndex, log.LastIndex, databases.IsOpen ? databases.Missing.All.Count : int.MaxValue, copies.HasUnconfirmed);
+
+    /// <summary>The entry after which the slowest peer that is catching up needs the log; null if none does.</summary>
+    public LogIndex? CatchUpFrom => directory.Peers.Min(reports.CatchesUpFrom);
+
+    /// <summary>
+    /// The last entry that may be deleted without risking data if a voter is lost. A voter that needs a deleted entry gives up its files of
+    /// the databases that have changed. So a majority must have the entry and all databases, or every voter must have it. That includes
+    /// a voter that seems too far behind to use this log, because it may have come further since its last report.
+    /// </summary>
+    /// <param name="voters">What each voter has at least; null if that is unknown.</param>
+    /// <param name="trustsCopies">Whether unconfirmed copies count. A voter that gives up its file cannot expose a bad one.</param>
+    public static LogIndex FindDispensable(IReadOnlyList<Holdings?> voters, bool trustsCopies = true)
+    {
+        bool IsComplete(Holdings? voter) => voter is { MissingCount: 0 } has && (trustsCopies || !has.HasUnconfirmed);
+        var ofMajority = Quorum.Reached([.. voters.Select(voter => IsComplete(voter) ? voter!.Value.Committed.Value : 0)]);
+        return new(Math.Max(ofMajority, voters.Min(voter => voter?.Committed.Value ?? 0)));
+    }
+
+    /// <summary>The same for the current voters; null if this node is none of them.</summary>
+    public LogIndex? FindDispensable(bool trustsCopies) =>
+        directory.Membership is var members && members.IsVoter(directory.Self)
+            ? FindDispensable([.. members.Voters.Select(voter => voter == directory.Self ? Own : reports.HoldingsOf(voter))], trustsCopies)
+            : null;
+}

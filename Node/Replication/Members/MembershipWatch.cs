@@ -1,0 +1,71 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+
+namespace DistDb.Node.Replication.Members;
+
+/// <summary>Follows the membership in the log, and lets one of two voters continue alone if the other is being replaced.</summary>
+internal sealed partial class MembershipWatch(
+    ClusterSettings cluster,
+    MemberDirectory directory,
+    OwnMembership own,
+    RaftLoop raft,
+    MemberChanges changes,
+    ILogger logger
+)
+{
+    private string? _loggedMembers;
+    private Member? _loggedPartner;
+
+    /// <summary>Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        var partner = own.ReplacedPartner;
+        if (partner is not null)
+        {
+            raft.GiveUp(partner);
+        }
+
+        if (partner is not null && partner != _loggedPartner)
+        {
+            _loggedPartner = partner;
+            LogContinuesAlone(partner.Id);
+        }
+    }
+
+    /// <summary>Called by the Raft loop with a new membership, and again when that is committed.</summary>
+    public void OnMembershipChanged(ClusterView view)
+    {
+        directory.Update(view.Membership, view.IsCommitted, view.IsNew);
+        if (view.IsCommitted && view.Membership.Removed.TryGetValue(own.Self, out var logId) && logId == own.LogId)
+        {
+            changes.Expel($"node {own.Self} was removed from this cluster");
+        }
+
+        if (view.Membership.ToString() is var members && members != _loggedMembers)
+        {
+            _loggedMembers = members;
+            LogMembers(members);
+            if (own.IsMember && cluster.Upstream is { } upstream && view.Membership.Find(upstream) is null)
+            {
+                LogUnknownUpstream(upstream);
+            }
+        }
+    }
+
+    [LoggerMessage(
+        EventId = 472,
+        Level = LogLevel.Warning,
+        Message = "The upstream, node {Upstream}, is not a member of the cluster. This replica gets the writes from the leader."
+    )]
+    private partial void LogUnknownUpstream(NodeId upstream);
+
+    [LoggerMessage(
+        EventId = 437,
+        Level = LogLevel.Warning,
+        Message = "Node {Peer}, the only other voter, was started with a new log. This node continues alone until that one has caught up."
+    )]
+    private partial void LogContinuesAlone(NodeId peer);
+
+    [LoggerMessage(EventId = 408, Level = LogLevel.Information, Message = "Cluster members: {Members} (non-voters in brackets).")]
+    private partial void LogMembers(string members);
+}

@@ -1,0 +1,76 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Storage;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Members;
+
+/// <summary>This node's standing in the cluster: whether it is a member, and which voters it lacks for a majority. Thread safe.</summary>
+internal sealed class OwnMembership(
+    ClusterSettings cluster,
+    RaftStorage storage,
+    MemberDirectory directory,
+    IPeerTransport transport,
+    RaftLoop raft
+)
+{
+    /// <summary>This node.</summary>
+    public NodeId Self => directory.Self;
+
+    /// <summary>The id of this node's log. A node with a new log is a new member.</summary>
+    public ulong LogId => storage.LogId;
+
+    /// <summary>Whether the membership lacks this node, and it does not ask to be added.</summary>
+    public bool IsRemoved => directory.Membership.Find(Self) is null && !IsJoining;
+
+    /// <summary>Whether this node is a member with its current log. False until it is added, or added again.</summary>
+    public bool IsMember => directory.Membership.Find(Self)?.LogId == storage.LogId;
+
+    /// <summary>Whether this node asks an existing cluster to add it.</summary>
+    public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsVotingSuspended && transport.HasMetCluster));
+
+    /// <summary>The other of two voters, if an operator has started it with a new log to replace it; otherwise null.</summary>
+    public Member? ReplacedPartner =>
+        IsOneOfTwo
+            ? directory.Membership.Members.FirstOrDefault(m =>
+                m.IsVoter && m.Id != Self && HasLostLog(m.Id) && transport.StateOf(m.Id).Identity is { IsJoining: true }
+            )
+            : null;
+
+    /// <summary>Whether two voters are committed, and no learner that the other one could have promoted without this node.</summary>
+    private bool IsOneOfTwo =>
+        IsMember
+        && raft.View is { IsCommitted: true, Membership: var members }
+        && members.IsVoter(Self)
+        && members.Members.Count(m => m.IsVoter || transport.IdentityOf(m.Id) is not { IsReadReplica: true }) == 2;
+
+    /// <summary>Explains why there is no majority, as far as this node knows.</summary>
+    public string DescribeQuorum()
+    {
+        if (IsJoining && raft.Leadership.Leader is null)
+        {
+            return "this node waits for the other voters to add it, which needs a majority without it; see their health.";
+        }
+
+        string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable).Select(p => $"node {p}")];
+        List<string> reasons = missing.Length == 0 ? [] : [$"this node cannot reach {string.Join(" and ", missing)}"];
+        NodeId[] voters = [.. directory.Membership.Voters];
+        NodeId[] withoutLog = [.. voters.Where(v => v != Self && HasLostLog(v))];
+        reasons.AddRange(withoutLog.Select(v => $"node {v} has lost its log and cannot vote"));
+        var cause = raft.Leadership.Leader is null ? "no leader could be elected" : "the leader did not respond in time";
+        var advice =
+            withoutLog.Length == 0 || voters.Length - withoutLog.Length >= Quorum.Size(voters.Length) ? ""
+            : IsOneOfTwo ? " Start that node once with --rebuild."
+            : " The other voters are no majority, so continue with distdb recover.";
+        return reasons.Count == 0 ? $"{cause}, although all nodes can be reached." : $"{cause}; {string.Join("; ", reasons)}.{advice}";
+    }
+
+    /// <summary>
+    /// Whether a member has connected with a new, empty log, for example after <c>--rebuild</c>. Another log id alone does not prove it:
+    /// the member may have been added again while this node was away.
+    /// </summary>
+    private bool HasLostLog(NodeId peer) =>
+        directory.Membership.Find(peer) is { LogId: not 0 and var recorded }
+        && transport.StateOf(peer).Identity is { HasHistory: false, LogId: var current }
+        && current != recorded;
+}

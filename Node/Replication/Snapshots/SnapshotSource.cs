@@ -1,0 +1,55 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Comparison;
+using DistDb.Node.Raft;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Snapshots;
+
+/// <summary>The files that this node can give to peers, and their positions in the log. Thread safe.</summary>
+/// <param name="pin">Takes a read snapshot of a file that includes an entry; returns null if that is not possible now.</param>
+/// <param name="originOf">Returns the <see cref="SnapshotOffer.Origin"/> of a file; null if it must not be copied.</param>
+/// <param name="onDamage">Called with a file that cannot be read, and the reason.</param>
+/// <param name="termAt">Returns the term of an entry.</param>
+/// <param name="currentTerm">Returns this node's term.</param>
+internal sealed class SnapshotSource(
+    DatabaseSet databases,
+    Func<string, LogIndex, Task<PinnedDatabases?>> pin,
+    Func<string, ulong?> originOf,
+    Action<string, string> onDamage,
+    Func<LogIndex, Term> termAt,
+    Func<Term> currentTerm
+)
+{
+    /// <summary>Whether this node has a file, and may give it to a peer.</summary>
+    public bool Has(string name) => originOf(name) is not null && databases.Files.Contains(name);
+
+    /// <summary>The <see cref="SnapshotOffer.Origin"/> of a file; null if it must not be copied.</summary>
+    public ulong? OriginOf(string name) => originOf(name);
+
+    /// <summary>Takes a read snapshot of a file that includes an entry; returns null if that is not possible now.</summary>
+    public Task<PinnedDatabases?> PinAsync(string name, LogIndex minIndex) => pin(name, minIndex);
+
+    /// <summary>Begins to read a pinned file in chunks, and describes it.</summary>
+    public SnapshotOffer CreateOffer(ulong id, string name, PinnedDatabases content)
+    {
+        // The term is read after the pin: everything in the snapshot was committed in this term or earlier.
+        var index = new LogIndex(content.Index);
+        var byteCount = content.Open(name).BeginPages(SnapshotSender.ChunkBytes);
+        return new(id, name, index, termAt(index), currentTerm(), byteCount)
+        {
+            Positions = name == DatabaseName.Cluster ? content.Positions : new Dictionary<string, long>(),
+        };
+    }
+
+    /// <summary>Has a file replaced if reading it has failed because it is damaged.</summary>
+    public void OnFailure(Exception error)
+    {
+        var path = error is StorageFailedException { IsDamage: true } failed ? failed.Path : (error as DatabaseTamperedException)?.Path;
+        if (databases.NameOf(path) is { } damaged)
+        {
+            // A comparison could not confirm this: it needs a majority, which may need this snapshot.
+            onDamage(damaged, error.Message);
+        }
+    }
+}

@@ -1,0 +1,112 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Integrity;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// Handles an entry whose effect on this node differs from the one that the leader recorded: stops its lane, and applies it anyway if the
+/// voters agree with this node. All workers use it at once.
+/// </summary>
+internal sealed class DivergentEntries(
+    DatabaseSet databases,
+    WriteScheduler scheduler,
+    EntryApplier entries,
+    PendingWrites pending,
+    AppliedState applied,
+    LocalReplayResults replayed,
+    HealthMonitor health,
+    IWriteEvents events,
+    TimeProvider time
+)
+{
+    /// <summary>Either this node's file is bad or the leader's was. Its lane waits until the voters have decided.</summary>
+    public void OnMismatch(Worker worker, ReplayMismatchException e)
+    {
+        if (!scheduler.Mismatched(worker, new(e.Entry)))
+        {
+            return;
+        }
+
+        var (name, now) = (worker.Step!.Scope!.Lane, time.GetUtcNow());
+        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name);
+        health.Update(name, file => file.Diverged(divergence));
+        events.Diverged(divergence);
+    }
+
+    /// <summary>A majority sees the same effect as this node, so the entry is applied with it. This is never interrupted.</summary>
+    public void Overrule(Worker worker, LaneEntry next)
+    {
+        var divergence = health.Of(next.Scope.Lane).Divergence!;
+        var batch = (WriteBatch)entries.Read(next.Index).ReadCommand()!;
+        databases.RecordOverruled(next.Index.Value, divergence.Effect);
+        replayed.Overrule(divergence);
+        List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
+        foreach (var (id, outcome) in Apply(EntryContext.Of(next.Index.Value, batch), batch))
+        {
+            if (outcome is WriteOutcome.Succeeded { Results: var results })
+            {
+                own.Add((id, results));
+            }
+            else
+            {
+                pending.Refused(id, next.Term, ((WriteOutcome.Failed)outcome).Failure);
+            }
+        }
+
+        var overruled = new OpenEntry(next.Scope, next.Index, next.Term, own) { IsFromLog = true };
+        applied.Count(batch.Writes.Count);
+        scheduler.Opened(worker, overruled);
+        scheduler.Applied(worker, overruled);
+        health.Update(divergence.Database, file => file.DivergenceEnded());
+        events.Overruled(divergence);
+    }
+
+    /// <summary>Executes and commits an entry with the effect that it has on this node.</summary>
+    /// <returns>The outcomes of writes that clients of this node wait for.</returns>
+    private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, WriteBatch batch)
+    {
+        var writes = batch.Writes;
+        // Writes at which SQLite rolls back the whole entry. The entry is executed again without them.
+        Dictionary<int, WriteOutcome> leftOut = [];
+        while (true)
+        {
+            List<(WriteId, WriteOutcome)> own = [];
+            var transaction = databases.Begin(batch.Scope.Lane, context)!;
+            for (var i = 0; i < writes.Count && !transaction.Writer.TransactionLost; i++)
+            {
+                var id = writes[i].Command.Id;
+                var isAwaited = pending.IsAwaited(id);
+                if (!leftOut.TryGetValue(i, out var outcome))
+                {
+                    outcome = transaction.Apply(writes[i], i, isAwaited && pending.NeedsRows(id));
+                    if (transaction.Writer.TransactionLost)
+                    {
+                        leftOut.Add(i, outcome);
+                    }
+                }
+
+                if (isAwaited)
+                {
+                    own.Add((id, outcome));
+                }
+            }
+
+            try
+            {
+                if (!transaction.Writer.TransactionLost)
+                {
+                    entries.Commit(transaction);
+                    return own;
+                }
+            }
+            catch (ReplayMismatchException e) when (leftOut.Count < writes.Count)
+            {
+                leftOut = writes.Index().ToDictionary(write => write.Index, WriteOutcome (_) => new WriteOutcome.Failed(e.CommitFailure!));
+            }
+
+            transaction.Rollback();
+        }
+    }
+}

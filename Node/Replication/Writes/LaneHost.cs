@@ -1,0 +1,34 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Raft;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>Reads entries and the cluster's state for the <see cref="WriteScheduler"/>, which knows no files and no formats.</summary>
+/// <param name="startWorker">See <see cref="WriteWorkers.StartWorker"/>.</param>
+internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, IWriteEvents events, Action startWorker) : ILaneHost
+{
+    public bool IsUnformed => !applied.IsFormed;
+
+    public IReadOnlySet<string> Databases => databases.Names;
+
+    public EntryScope? ScopeOf(Entry entry) => entry.ReadScope();
+
+    public WriteId? Dispatching(Entry entry)
+    {
+        if (entry.ReadCommand() is not WriteBatch batch)
+        {
+            return null;
+        }
+
+        applied.Anticipate(entry.Index, batch);
+        if (batch.Writes is [{ Command.Operation: CompareOperation compare }])
+        {
+            events.ComparisonCommitted(entry.Index, compare);
+        }
+
+        return batch.Writes is [{ Command: { Operation: CreateTokenOperation or RevokeTokenOperation, Id: var id } }] ? id : null;
+    }
+
+    public void StartWorker() => startWorker();
+}

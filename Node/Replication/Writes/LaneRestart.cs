@@ -1,0 +1,39 @@
+using DistDb.Node.Database;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Storage;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>Lets the lanes continue with files that were just opened: at the node's start, and after a snapshot. Needs all lanes.</summary>
+internal sealed class LaneRestart(
+    DatabaseSet databases,
+    RaftStorage log,
+    WriteScheduler scheduler,
+    PendingWrites pending,
+    ReplicaPosition position,
+    AppliedState applied,
+    LocalReplayResults replayed
+)
+{
+    /// <summary>Whether files that are at an entry would skip entries that the lanes have not applied.</summary>
+    public bool WouldSkip(LogIndex index) => index > position.Applied;
+
+    /// <summary>Reads the state from the files, and gives the lanes the entries after them.</summary>
+    /// <param name="known">The last entry that clients may have seen. Reads wait for it.</param>
+    /// <param name="hasSkipped">What <see cref="WouldSkip"/> returned before the files were replaced.</param>
+    public void Resume(LogIndex known, bool hasSkipped)
+    {
+        if (hasSkipped)
+        {
+            // The skipped entries may contain writes of this node's clients.
+            pending.Skipped();
+        }
+
+        replayed.Begin(log.BaseIndex, databases.Cluster.ReadOverruled());
+
+        // The log takes precedence: after a recovery, the file gets its new cluster id from it.
+        applied.Refresh(log.ClusterId ?? databases.Cluster.Id);
+        scheduler.Restart(new(databases.OpenedIndex), known);
+    }
+}

@@ -1,0 +1,109 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Disk;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Members;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>Decides at the leader whether a write may run, and with which rights. Thread safe.</summary>
+/// <param name="applied">The state as of the last applied entry.</param>
+/// <param name="damage">What happens to damaged databases.</param>
+/// <param name="disks">Knows how much a majority has room for.</param>
+internal sealed class WriteAdmission(
+    NodeId self,
+    DatabaseSet databases,
+    RaftLoop raft,
+    AppliedState applied,
+    Authority authority,
+    DamagePolicy damage,
+    DiskMonitor disks
+)
+{
+    /// <summary>A node that has not responded for this long, many heartbeats, cannot become the master.</summary>
+    private static readonly TimeSpan _candidateSilenceMax = TimeSpan.FromSeconds(2);
+
+    private readonly Func<DiskRoom?> _followerRoom = () => disks.FollowerRoom;
+
+    /// <summary>The rules for a batch that begins now.</summary>
+    public WriteRules Rules => applied.Rules;
+
+    /// <summary>Why no write of a batch may open its database, or null.</summary>
+    public Failure? RefusalOfBatch(List<QueuedWrite> candidates, string lane)
+    {
+        // A repeated write or a commit may need no room. But no write may open a database on a full disk: that takes ballast, and a node
+        // without ballast cannot restart.
+        return candidates[0].Command.Operation is null
+            ? databases.RefusalToWrite(lane) ?? (disks.RefusalOfAll() is { } full && !MayNeedNoRoom() ? full : null)
+            : null;
+        bool MayNeedNoRoom() => candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) && databases.HasOpen(lane);
+    }
+
+    /// <summary>What a write may do while it runs.</summary>
+    public WriteRights RightsOf(QueuedWrite write, BatchRun run) =>
+        new(MayChangeSchema: run.Rules.MayChangeSchema(write.SchemaNode, write.Command.Client), write.Command.Role, write.ResultBytesMax)
+        {
+            KeepsDamaged = damage.KeepsDamaged,
+            FollowerRoom = _followerRoom,
+            DiscardsRows = write.IsDetached,
+            Interruption = run.Interruption,
+        };
+
+    /// <summary>Why the state of the cluster does not allow a write, or null.</summary>
+    public Failure? RefusalOf(WriteCommand command, WriteRules rules) =>
+        authority.Check(command)
+        ?? command switch
+        {
+            { Operation: not null } when raft.IsFull => SqliteErrors.DiskFull(disks.Room.Refuse(DiskUse.Log, 0)),
+            { Operation: CreateDatabaseOperation } when disks.FindFull() is { } room => SqliteErrors.DiskFull(
+                room.Refuse(DiskUse.Write, 0)
+            ),
+            { Operation: PromoteOperation { Node: var candidate } } => RefusalToPromote(new(candidate)),
+            { Client: not null, Operation: null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation }
+                when rules.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
+
+            // A late step of the first restore would overwrite the writes of clients.
+            _ when command.Database == DatabaseName.RestoreMarker && rules.Phase != ClusterPhase.Restoring => new(
+                FailureCode.Conflict,
+                "The cluster is no longer new. Nothing was changed."
+            ),
+            _ => null,
+        };
+
+    /// <summary>
+    /// Whether a token has ended, or the master has changed, while a write ran that depends on it. Executed again, it fails at once.
+    /// </summary>
+    public bool HasLostRights(BatchRun run) =>
+        applied.Rules is var rules
+        && run.Batch.Succeeded.Select(s => s.Write)
+            .Any(write =>
+                authority.Check(write.Command) is not null
+                || (
+                    run.Batch.Transaction!.Writer.HasChangedSchema
+                    && run.Rules.MayChangeSchema(write.SchemaNode, write.Command.Client)
+                    && !rules.MayChangeSchema(write.SchemaNode, write.Command.Client)
+                )
+            );
+
+    private Failure? RefusalToPromote(NodeId candidate)
+    {
+        var membership = raft.View.Membership;
+        return membership.Find(candidate) is null ? MembershipPolicy.NoSuchNode(candidate, membership)
+            : candidate != self && raft.SilenceOf(candidate) > _candidateSilenceMax
+                ? new(
+                    FailureCode.Conflict,
+                    $"Node {candidate} cannot become the master because the leader cannot reach it. Nothing was done; start it first, or "
+                        + "choose another node."
+                )
+            : membership.IsVoter(candidate) ? null
+            : new(
+                FailureCode.Conflict,
+                $"Node {candidate} cannot become the master because it is not a voter ({membership}). Nothing was done. A new node becomes "
+                    + "a voter when it has caught up; a read replica never does."
+            );
+    }
+}

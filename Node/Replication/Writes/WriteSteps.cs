@@ -1,0 +1,124 @@
+using System.Diagnostics;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Transactions;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>
+/// Passes each step of the <see cref="WriteScheduler"/> to the component that performs it. It has no state. All workers use it at once.
+/// </summary>
+internal sealed class WriteSteps(
+    DatabaseSet databases,
+    WriteScheduler scheduler,
+    LeaderTransactions transactions,
+    BatchExecutor batches,
+    EntryProposer proposer,
+    BatchCommitter committer,
+    EntryApplier entries,
+    DivergentEntries divergent,
+    BadFileRemover remover,
+    CopyInstaller copies,
+    SnapshotInstaller snapshots,
+    LogRetention retention
+)
+{
+    /// <summary>Performs a step. If that finds a bad file, begins its repair instead.</summary>
+    public void PerformOrRepair(Worker worker, WriteStep step)
+    {
+        try
+        {
+            Perform(worker, step);
+            databases.CloseExcess();
+        }
+        catch (ReplayMismatchException e) when (step is WriteStep.Replay or WriteStep.Commit)
+        {
+            (step as WriteStep.Commit)?.Entry.Transaction!.Rollback();
+            divergent.OnMismatch(worker, e);
+        }
+        catch (DatabaseTamperedException e) when (step is not (WriteStep.Repair or WriteStep.SetAside))
+        {
+            remover.OnDamage(worker, e.Message, e.Path);
+        }
+        catch (StorageFailedException e) when (e.IsDamage)
+        {
+            remover.OnDamage(worker, databases.DescribeDamage(e), e.Path);
+        }
+    }
+
+    private void Perform(Worker worker, WriteStep step)
+    {
+        switch (step)
+        {
+            case WriteStep.Execute execute:
+                batches.Execute(worker, execute);
+                break;
+            case WriteStep.Transact(var scope, var open):
+                transactions.Run(scope!.Lane, open, worker.Interruption);
+                break;
+            case WriteStep.Form(var term):
+                proposer.Form(worker, term);
+                break;
+            case WriteStep.Configure(var term, var proposal):
+                proposer.Configure(worker, term, proposal);
+                break;
+            case WriteStep.Replay(var next):
+                entries.Replay(worker, next);
+                break;
+            case WriteStep.Prepare(_, var entry):
+                entries.Prepare(worker, entry);
+                break;
+            case WriteStep.Commit({ Batch: not null } entry):
+                transactions.EntryDecided(entry.Scope.Lane);
+                committer.Commit(worker, entry);
+                break;
+            case WriteStep.Commit(var entry):
+                entries.Commit(worker, entry);
+                break;
+            case WriteStep.RollBack(var entry):
+                scheduler.PutBack(entry);
+                entry.Transaction?.Rollback();
+                transactions.EntryDecided(entry.Scope.Lane);
+                break;
+            case WriteStep.Overrule(_, var entry):
+                divergent.Overrule(worker, entry);
+                break;
+            case WriteStep.Repair(var request):
+                remover.BeginRepair(request.Reason);
+                break;
+            case WriteStep.SetAside(var request):
+                remover.SetAside(worker, request);
+                break;
+            case WriteStep.InstallOne(var snapshot):
+                copies.InstallOne(worker, snapshot);
+                break;
+            case WriteStep.Install(var snapshot):
+                snapshots.Install(snapshot);
+                break;
+            case WriteStep.Reject(var snapshot):
+                copies.Reject(snapshot);
+                break;
+            case WriteStep.Record(var first, var last):
+                entries.Record(worker, first, last);
+                break;
+            case WriteStep.Compact:
+                scheduler.Compacted(worker, isBusy: databases.Compact(step.Scope!.Lane));
+                break;
+            case WriteStep.Sync(var name, var hasLane):
+                databases.Sync(name, hasLane);
+                break;
+            case WriteStep.Checkpoint(var index):
+                Checkpoint(index);
+                break;
+            default:
+                throw new UnreachableException(step.GetType().Name);
+        }
+    }
+
+    private void Checkpoint(LogIndex index)
+    {
+        databases.WriteCheckpoint(index.Value);
+        retention.OnCheckpoint(index);
+    }
+}
