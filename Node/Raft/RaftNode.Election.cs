@@ -58,6 +58,8 @@ internal sealed partial class RaftNode
 
     private void OnPreVote(PreVote m)
     {
+        // A node that was cut off asks again and again. If it could raise the term when it returns, a healthy leader would have to step
+        // down, and all open transactions would end. So a node that still hears its leader refuses.
         var granted = m.Term > Term && !HasActiveLeader && MayVote && _log.IsUpToDate(m.LastLogIndex, m.LastLogTerm);
         _messages.Add(new PreVoteResponse(Id, m.From, granted ? m.Term : Term, _logId, granted, CommitIndex, CommitTerm));
     }
@@ -73,6 +75,9 @@ internal sealed partial class RaftNode
 
     private void OnRequestVote(RequestVote m)
     {
+        // One vote for each term prevents two leaders. The comparison of the logs prevents a leader that lacks an acknowledged write: a
+        // majority has that write, and none of them votes for a node whose log is behind its own. A node that has lost its log has
+        // forgotten both its vote and its writes, so it must not vote until it has caught up (MayVote).
         var granted =
             (VotedFor is null || VotedFor == m.From) && Leader is null && MayVote && _log.IsUpToDate(m.LastLogIndex, m.LastLogTerm);
         if (granted)

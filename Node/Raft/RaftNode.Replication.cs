@@ -89,6 +89,8 @@ internal sealed partial class RaftNode
             _progress.Add(peer.Id, new(_log.LastIndex.Next));
         }
 
+        // A leader may commit entries of earlier terms only together with one of its own (see AdvanceCommitIndex). Without this empty
+        // entry, a write that the previous leader has acknowledged would stay invisible until some client writes again.
         TermStart = _log.LastIndex.Next;
         AppendOwn(EntryKind.NoOp, default);
     }
@@ -203,7 +205,9 @@ internal sealed partial class RaftNode
     /// </summary>
     private void AdvanceCommitIndex()
     {
-        // This node counts only with the entries on its disk, which are fewer than in its log while entries are being written.
+        // The leader sends entries while its own disk is still writing them, so it counts itself only for those that are synced. Otherwise
+        // one follower and the leader's memory would be a majority, and a power failure of the leader would leave an acknowledged write on
+        // one disk.
         var stable = _log.Unstable.Count > 0 ? _log.Unstable[0].Index.Previous : _log.LastIndex;
         Span<long> match = stackalloc long[_voters.Length];
         for (var i = 0; i < _voters.Length; i++)
@@ -212,6 +216,10 @@ internal sealed partial class RaftNode
         }
 
         var reached = new LogIndex(Quorum.Reached(match));
+
+        // An entry of an earlier term is not safe just because a majority has it. Say node 2 once led a later term, and wrote another entry
+        // at that index before it failed. Its log counts as newer, so it can still be elected, and overwrite the entry. Once an entry of
+        // this term is on a majority too, node 2 no longer gets their votes.
         if (reached <= CommitIndex || _log.TermAt(reached) != Term)
         {
             return;
@@ -333,6 +341,9 @@ internal sealed partial class RaftNode
         }
 
         OnLeaderMessage(m.From);
+
+        // A node without room still answers, so that the leader keeps its majority for reads and does not step down. The answer covers no
+        // new entries, so the node does not count for their commit.
         m = IsFull ? m with { Entries = [] } : m;
 
         // The logs match up to the commit index, as checked above, unless all sent entries are before the beginning of this log.
@@ -350,6 +361,9 @@ internal sealed partial class RaftNode
         }
 
         Store(m.Entries);
+
+        // This message has confirmed the log only up to lastNew. Beyond that, this node may have entries of a deposed leader, which it
+        // would apply if it took over the leader's higher commit index.
         CommitIndex = LogIndex.Max(CommitIndex, LogIndex.Min(m.LeaderCommit, lastNew));
         CheckUpstream(m.LeaderCommit);
         if (m.WantsAnswer)
@@ -371,6 +385,8 @@ internal sealed partial class RaftNode
     {
         foreach (var entry in entries.Where(e => e.Index > CommitIndex))
         {
+            // The log is cut only at a real conflict. Messages can be late or repeated: cutting it after the last entry of an old message
+            // would delete entries that this node has acknowledged since, and that may be committed.
             var known = _log.TermAt(entry.Index);
             if (known is null)
             {

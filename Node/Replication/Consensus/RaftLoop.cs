@@ -483,6 +483,9 @@ internal sealed class RaftLoop : IDisposable
                 var isAppended = p.Membership is { } membership
                     ? _core.Membership.Equals(p.Basis) && _core.TryProposeMembership(p.Term, index, membership)
                     : TryMakeRoom(entryCount: 1, p.Data.Length) && _core.TryPropose(p.Term, index, p.Data);
+
+                // The scheduler learns the index before the entry leaves this loop. Otherwise the commit could arrive first, and the lane
+                // would take its own entry for that of another leader.
                 p.Placed(isAppended ? index : null);
                 break;
             case AllowVotingInput when _storage.IsVotingSuspended:
@@ -590,6 +593,8 @@ internal sealed class RaftLoop : IDisposable
             Interlocked.Exchange(ref _fastSyncEndedAt, _time.GetElapsedTime(started, ended) < _fastSyncMax ? ended : 0);
         }
 
+        // Votes and acknowledgements leave only now, after the sync. A node that sent them first and then lost power would come back
+        // without them: it could vote for a second leader in the same term, or lack an entry that was committed on its word.
         foreach (var message in ready.Messages)
         {
             Send(message);

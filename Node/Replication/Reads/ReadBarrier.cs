@@ -55,6 +55,8 @@ internal sealed class ReadBarrier(
             await position.WaitForAsync(database, delayed, timeout.Token).SuppressThrowing();
         }
 
+        // A node may answer a write before SQLite has committed it. So every read waits for the entries that this node has acknowledged;
+        // otherwise a client could insert a row, and not find it with its next query.
         var isTooOld = !consistency.IsStrong && consistency.StalenessMax is { } max && !(staleness() <= max);
         var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
         var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
@@ -119,6 +121,8 @@ internal sealed class ReadBarrier(
         {
             if (isStrong)
             {
+                // Even the leader asks a majority. It may have been replaced without knowing it, and would then miss the writes that its
+                // successor has acknowledged (thesis §6.4).
                 wanted = LogIndex.Max(wanted, await readIndex(timeout.Token));
                 isConfirmed = true;
             }

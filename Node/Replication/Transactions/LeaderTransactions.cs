@@ -428,6 +428,8 @@ internal sealed class LeaderTransactions(
         }
         else
         {
+            // The statement has seen the rows of an entry that is not committed yet. If this leader is cut off, they never will be. A
+            // client that got them now could act on data that has never existed, so the answer waits for the entry.
             transaction.Withheld = (outcome, entry);
             AnswerIfDecided(transaction);
         }
@@ -489,6 +491,7 @@ internal sealed class LeaderTransactions(
         }
         else if (from != transaction.Origin || request.Number <= transaction.Number)
         {
+            // The client's node repeats a request until it has an answer. Executing it again would add an INSERT to the transaction twice.
             if (transaction.Reply is { } reply && reply.Number == request.Number)
             {
                 Reply(from, reply);

@@ -67,6 +67,8 @@ internal sealed class BatchExecutor(
         }
         else if (batch.Succeeded.Count == 0)
         {
+            // Errors enter no log, so nothing proves that this node still leads. A deposed leader that is cut off could report a violated
+            // UNIQUE constraint for a row that the new leader has long deleted. So a majority must confirm it first.
             batch.Transaction?.Rollback();
             answers.AnswerOnceStillLeader(batch);
         }

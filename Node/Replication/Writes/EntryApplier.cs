@@ -36,6 +36,9 @@ internal sealed class EntryApplier(
     {
         var batch = (WriteBatch)entry.ReadCommand()!;
         var run = new Run(batch.Scope, worker.Interruption);
+
+        // The entry is executed early only on exactly the state that the leader had. If an earlier entry of the database is still to come,
+        // the results would be wrong, and a healthy file would look as if it differed from the leader's.
         if (
             !databases.Names.Contains(run.Scope.Lane)
             || databases.Missing.Contains(run.Scope.Lane)
@@ -168,6 +171,8 @@ internal sealed class EntryApplier(
                 Entry[] own = [.. entries.Where(entry => entry.ReadScope()?.Includes(scope.Lane) == true)];
                 if (own.Any(entry => entry.ReadScope() != scope))
                 {
+                    // An operation, such as a restore, has changed the database since the copy was made. It cannot be repeated, because its
+                    // staged file is gone. Applying only the writes would give this node other data than the others.
                     return false;
                 }
 

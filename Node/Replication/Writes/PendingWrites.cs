@@ -455,6 +455,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
 
     /// <summary>Whether it is certain that none of the attempts will be applied later.</summary>
     private bool IsSettled(Pending pending) =>
+        // A leader that fails after it has appended a write may have replicated it. Sent to the next leader at once, the write would be
+        // applied twice. Once this node has applied a later term, it has seen every entry that could contain the write.
         pending.SentTerm == Term.Zero
         || (pending.SentTerm < _appliedTerm && !pending.MayBeSkipped && !_behind.Contains(pending.Command.Lane));
 
@@ -586,6 +588,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         Pending? pending;
         lock (_lock)
         {
+            // An old leader's late error must not end a write that has been sent to the next leader since. Its client would hear that
+            // nothing was done, while the new leader commits it.
             pending = Find(id);
             if (pending is null || (verdictOf is { } term && pending.SentTerm != term))
             {

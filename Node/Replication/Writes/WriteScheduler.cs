@@ -421,15 +421,11 @@ internal sealed class WriteScheduler
         using var turn = Enter();
         var own = End(worker);
         Dispatch();
-        // Its own entry comes first, because another worker would have to be woken for it.
-        if (
-            (
-                own is { Open: { } open, Repair: null } && _repair is null && !_workers.IsExclusive
-                    ? Close(own, open) ?? Choose()
-                    : Choose()
-            ) is
-            { } step
-        )
+
+        // The entry that this worker has just executed comes first, because another worker would have to be woken for it.
+        var isUndisturbed = _repair is null && !_workers.IsExclusive;
+        var closing = isUndisturbed && own is { Open: { } open, Repair: null } ? Close(own, open) : null;
+        if ((closing ?? Choose()) is { } step)
         {
             Begin(worker, step);
             return step;
@@ -601,7 +597,8 @@ internal sealed class WriteScheduler
 
             if (snapshot is { IsOfCluster: false, Database: var name })
             {
-                // Only when its lane has passed the copy's entry, so that no file is ever ahead of the log.
+                // The copy waits until its lane has passed the copy's entry. A file that is ahead of the log would show clients rows of
+                // entries that this node has not reached, and backups and comparisons could not pin all files at one entry.
                 if (IsFree(name) && _position.AppliedOf(name) >= snapshot.Index)
                 {
                     return new WriteStep.InstallOne(snapshot);
@@ -709,7 +706,9 @@ internal sealed class WriteScheduler
     /// <summary>The step of the database that has waited longest for one, or null.</summary>
     private WriteStep? ChooseLane()
     {
-        // A write must see the cluster's state. But an operation with databases can take long, and the rules anticipate later entries.
+        // New writes wait while the cluster's lane has a committed entry to apply, so that they run under its effect. An operation on
+        // databases is the exception: a drop can wait minutes for a long write, and would stop all other databases meanwhile. Writes still
+        // learn of the entries behind it, such as a revocation, from AppliedState.Anticipate.
         var mayExecute = MayPropose && !(_lanes.Cluster.Backlog.TryPeek(out var first) && first.Scope.Others.Count == 0);
         for (
             var (node, next) = (_lanes.Candidates.First, _lanes.Candidates.First?.Next);
@@ -718,10 +717,8 @@ internal sealed class WriteScheduler
         )
         {
             var lane = node.Value;
-            if (
-                StepOf(lane, mayExecute && _health.IsTrusted(lane.Name) && (_claims.Count == 0 || !IsClaimed(lane)), out var isWaiting) is
-                { } step
-            )
+            var acceptsWrites = mayExecute && _health.IsTrusted(lane.Name) && (_claims.Count == 0 || !IsClaimed(lane));
+            if (StepOf(lane, acceptsWrites, out var isWaiting) is { } step)
             {
                 return step;
             }
@@ -777,11 +774,7 @@ internal sealed class WriteScheduler
             }
 
             isWaiting = lane.MayOverrule;
-            return next.Scope.Lane != lane.Name || !IsNext(next) ? null
-                : !lane.HasDiverged ? new WriteStep.Replay(lane.NextEntries())
-                : lane.MayOverrule && _lanes.Cluster.IsFree
-                    ? new WriteStep.Overrule(lane == _lanes.Cluster ? next.Scope : EntryScope.Cluster with { Others = [lane.Name] }, next)
-                : null;
+            return StepOfBacklog(lane, next);
         }
 
         var hasStatements = lane.HasTransactionWork || lane.HasPostponedWork;
@@ -816,6 +809,27 @@ internal sealed class WriteScheduler
         return new WriteStep.Execute(lane.Scope, _leadership.Term);
     }
 
+    /// <summary>The step that applies a lane's next committed entry; null if it has to wait.</summary>
+    private WriteStep? StepOfBacklog(Lane lane, LaneEntry next)
+    {
+        // An operation is in the backlog of every lane that it needs, and only its own lane runs it, once it is first in all of them.
+        // Otherwise a drop could overtake an earlier write to its database on one node, and not on another.
+        if (next.Scope.Lane != lane.Name || !IsNext(next))
+        {
+            return null;
+        }
+
+        if (!lane.HasDiverged)
+        {
+            return new WriteStep.Replay(lane.NextEntries());
+        }
+
+        // The entry had another effect here than on the leader. Either file may be the wrong one, so the lane waits for the voters. If it
+        // went on, it could serve wrong rows; if it discarded its file at once, a faulty leader could destroy every good copy.
+        var scope = lane == _lanes.Cluster ? next.Scope : EntryScope.Cluster with { Others = [lane.Name] };
+        return lane.MayOverrule && _lanes.Cluster.IsFree ? new WriteStep.Overrule(scope, next) : null;
+    }
+
     /// <summary>The step that ends a lane's open entry; null while the log has not decided.</summary>
     private WriteStep? Close(Lane lane, OpenEntry open)
     {
@@ -824,6 +838,9 @@ internal sealed class WriteScheduler
             return IsUnheld(open.Scope) ? new WriteStep.Commit(open) : null;
         }
 
+        // The entry is executed, but the log has not committed it. A new leader may put another entry in its place; keeping this one would
+        // then leave rows in this file that no other node has. A rollback is always safe: if the entry is committed after all, the lane
+        // executes it again from the log.
         var isReplaced = lane.Backlog.Count > 0 || open.Term < _lanes.Term || lane.Received?.Term > open.Term;
         var isAbandoned = open.Batch is null ? IsInstalling || _lanes.HasBarrier : open.IsRefused || !_leadership.Leads(open.Term);
         return (isReplaced || isAbandoned) && !_isStopping ? new WriteStep.RollBack(open) : null;
@@ -854,7 +871,8 @@ internal sealed class WriteScheduler
         switch (step)
         {
             case WriteStep.RollBack(var entry):
-                // Under the lock, so that no other thread can acknowledge it from now on.
+                // This happens under the lock. Otherwise the Raft loop could report the commit just now, and answer clients with the
+                // results of a SQLite transaction that the worker is rolling back.
                 entry.RollBack();
                 lane!.Open = null;
                 break;
@@ -944,6 +962,8 @@ internal sealed class WriteScheduler
     /// <summary>Notes whether the log has committed a lane's open entry, and whether its clients can be answered now.</summary>
     private void Settle(Lane lane)
     {
+        // Index and term must both match. After a change of the leader, the same index can hold another entry, and the clients of this one
+        // would be told of a success that is in no log.
         if (
             lane.Open is not { Stage: EntryStage.Executed } open
             || !lane.Backlog.TryPeek(out var next)
@@ -964,6 +984,10 @@ internal sealed class WriteScheduler
         open.Commit();
         // Counted before the answers, because their clients send the next writes at once.
         lane.WaitingCount = open.Batch is null ? 0 : _queue.LoadOf(lane.Name).Count;
+
+        // Clients can be answered before SQLite commits, because the log already has the entry on a majority. That is not so if the commit
+        // itself can still fail, as with a deferred foreign key. The position is noted first: a client's next read must wait for this
+        // entry, or it would miss the client's own write.
         if (open.IsFinal && !_isStopping && _health.CanServe(lane.Name))
         {
             open.Acknowledge();
