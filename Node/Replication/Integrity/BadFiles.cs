@@ -24,6 +24,8 @@ internal sealed class BadFiles(
     public void MarkBad(string name, string reason, bool isOutdated = false)
     {
         health.Update(name, file => file.MustBeReplaced(reason, time.GetUtcNow(), isOutdated));
+
+        // A peer may be fetching this file right now. The transfer must end, or the damage would spread to that node.
         sender.Discard(name);
     }
 
@@ -35,6 +37,7 @@ internal sealed class BadFiles(
     {
         if (health.Of(name).State != ContentState.BeingReplaced)
         {
+            // With five voters, two nodes can be outvoted together. The other one may not know it yet, and would hand out its bad file.
             requests.Avoid(name, unfitDonors);
             MarkBad(name, reason);
             scheduler.Repair(new(reason, name));

@@ -127,6 +127,8 @@ internal sealed partial class DivergenceHandler(
 
         if (scheduler.BlocksOperation(question.Database))
         {
+            // A drop or restore waits behind the disputed entry, and all later operations of the cluster behind that one. The file is about
+            // to be replaced anyway, so its vote no longer matters.
             badFiles.Discard(
                 question.Database,
                 $"{DescribeDifference(question)} The database was dropped or restored before the decision.",

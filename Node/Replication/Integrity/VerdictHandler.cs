@@ -23,6 +23,9 @@ internal sealed partial class VerdictHandler(
 
     /// <summary>The <see cref="Transport.SnapshotOffer.Origin"/> of a file for another node; null if it must not be copied.</summary>
     public ulong? OriginOfCopy(string name) =>
+        // Say a program changes node 0's file while all nodes are down, and node 2 then copies it. Two equal files would outvote node 1's
+        // good one. So a copy remembers where it came from, and counts as the same witness, unless a comparison has confirmed the donor's
+        // file (origin 0).
         !health.IsTrusted(name) ? null
         : copies.OriginOf(name) is var origin && origin == copies.LogId && verifier.IsConfirmed(name) ? 0
         : origin;
@@ -105,7 +108,8 @@ internal sealed partial class VerdictHandler(
             return;
         }
 
-        // A single node has no healthy peer, and stops.
+        // A file is given up only if another node has a healthy one. If all nodes had the same damage and each moved its file aside, a
+        // database with one bad page would become one that no node has. The only node of a cluster goes on from here, and stops.
         if (!isOfContent || result.HealthOf(Self) < ComparisonVerdict.Differs || (healthy.Length == 0 && result.Nodes.Count > 1))
         {
             return;

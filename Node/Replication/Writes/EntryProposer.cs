@@ -71,7 +71,10 @@ internal sealed class EntryProposer(
     }
 
     /// <summary>The context in which the writes of a new entry run.</summary>
-    /// <remarks>The entry's index is not known yet. This one is right unless other lanes write too.</remarks>
+    /// <remarks>
+    /// Time and seed are part of the entry. If each node used its own, CURRENT_TIMESTAMP and random() would give every replica other rows.
+    /// The index is only a guess, which is right unless other lanes write too; the commit corrects it.
+    /// </remarks>
     public EntryContext NewContext() =>
         new(
             raft.CommitIndex.Next.Value,
@@ -99,6 +102,8 @@ internal sealed class EntryProposer(
         };
         if (batch.Scope.Lane == DatabaseName.Cluster)
         {
+            // An operation stores its entry's index, for example as the identity of a new database, and the index is not known yet. So this
+            // was only a trial. The leader executes it again from the log, or its file would differ from the followers'.
             transaction.Rollback();
             batch.Transaction = null;
         }
