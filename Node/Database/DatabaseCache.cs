@@ -34,7 +34,10 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private readonly Dictionary<string, TaskCompletionSource> _changing = [];
     private TaskCompletionSource? _reopened;
     private volatile ReplicaDatabase? _cluster;
-    private ExceptionDispatchInfo? _closeFailure;
+
+    // The closings that queries are performing, and the first one that has failed.
+    private readonly List<Task> _closingForQueries = [];
+    private volatile ExceptionDispatchInfo? _closeFailure;
 
     // The sizes of closed files, which do not change. Read without the lock.
     private readonly ConcurrentDictionary<string, long> _closedBytes = [];
@@ -140,6 +143,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <inheritdoc cref="DatabaseSet.LeaseAsync"/>
     public async Task<DatabaseLease?> LeaseAsync(string name, CancellationToken cancellationToken)
     {
+        CloseExcessForQuery();
         DatabaseLease? lease;
         while (TryLease(name, Purpose.Query, out lease) is { } change)
         {
@@ -294,15 +298,28 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <exception cref="DatabaseTamperedException">Another program has changed a file.</exception>
     public void CloseExcess()
     {
-        if (Volatile.Read(ref _closeFailure) is not null)
-        {
-            Interlocked.Exchange(ref _closeFailure, null)?.Throw();
-        }
-
+        ThrowCloseFailure();
         for (var i = 0; i < ClosedAtOnce && TakeExcess(mayBeWritten: true) is { } database; i++)
         {
-            Close(database, isForLane: true);
+            Close(database);
         }
+    }
+
+    /// <summary>
+    /// Waits for the databases that queries are closing, and throws if a sync has failed. A checkpoint must call it. After a failed sync,
+    /// the next one can report success for pages that are lost, and the checkpoint would let the log delete their only copy.
+    /// </summary>
+    /// <inheritdoc cref="CloseExcess" path="/exception"/>
+    public void ConfirmClosings()
+    {
+        Task[] closings;
+        using (_runtime.Enter(_lock))
+        {
+            closings = [.. _closingForQueries];
+        }
+
+        Array.ForEach(closings, closing => _runtime.Wait(closing));
+        ThrowCloseFailure();
     }
 
     /// <summary>
@@ -475,19 +492,66 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
         if (closes)
         {
-            Close(database, isForLane: false);
+            Close(database);
         }
 
-        // Lanes close databases only while they write. Each query may add a connection with two files, so if queries left the written
-        // databases to the lanes, a report over all tenants on an idle node would use up the file handles. A snapshot leaves no connection.
-        for (var i = 0; purpose != Purpose.Write && i < ClosedAtOnce; i++)
+        // Lanes close databases only while they write. The caller may hold a lock, so nothing is synced here.
+        for (var i = 0; purpose != Purpose.Write && i < ClosedAtOnce && TakeExcess(mayBeWritten: false) is { } excess; i++)
         {
-            if (TakeExcess(mayBeWritten: purpose == Purpose.Query && _closeFailure is null) is not { } excess)
+            Close(excess);
+        }
+    }
+
+    /// <summary>
+    /// Makes room before a query. Each query may add a connection with two files. If written databases were left to the lanes, which do not
+    /// run on an idle node, a report over all tenants would use up the file handles.
+    /// </summary>
+    private void CloseExcessForQuery()
+    {
+        for (var i = 0; i < ClosedAtOnce && HasExcess; i++)
+        {
+            ReplicaDatabase? database;
+            var closed = _runtime.NewCompletion();
+            using (_runtime.Enter(_lock))
             {
-                break;
+                if (_closeFailure is not null || (database = TakeExcess(mayBeWritten: true)) is null)
+                {
+                    return;
+                }
+
+                _closingForQueries.Add(closed.Task);
             }
 
-            Close(excess, isForLane: false);
+            ExceptionDispatchInfo? failure = null;
+            try
+            {
+                Close(database);
+            }
+            catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException)
+            {
+                // Only a lane can stop the node or begin a repair.
+                failure = ExceptionDispatchInfo.Capture(e);
+            }
+            finally
+            {
+                using (_runtime.Enter(_lock))
+                {
+                    _closeFailure ??= failure;
+                    _closingForQueries.Remove(closed.Task);
+                }
+
+                closed.SetResult();
+            }
+        }
+    }
+
+    /// <summary>Throws the error of <see cref="CloseExcessForQuery"/>, if any. Damage is thrown once, because it is repaired.</summary>
+    private void ThrowCloseFailure()
+    {
+        if (_closeFailure is { } failure)
+        {
+            _closeFailure = failure.SourceException is StorageFailedException { IsDamage: false } ? failure : null;
+            failure.Throw();
         }
     }
 
@@ -501,7 +565,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         && database.LeaseCount == 0
         && (!database.IsUsedByWriter || (mayBeWritten && database.Writer is { HasInteractiveTransaction: false, HasEntry: false }));
 
-    /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase, bool)"/>, or null.</summary>
+    /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase)"/>, or null.</summary>
     private ReplicaDatabase? TakeExcess(bool mayBeWritten)
     {
         using (_runtime.Enter(_lock))
@@ -511,8 +575,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>Closes a detached database, unless another program prevents its checkpoint.</summary>
-    /// <param name="isForLane">Whether the caller can handle a failure. Otherwise the next <see cref="CloseExcess"/> throws it.</param>
-    private void Close(ReplicaDatabase database, bool isForLane)
+    private void Close(ReplicaDatabase database)
     {
         var isClosed = false;
         try
@@ -523,12 +586,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 database.Dispose();
                 isClosed = true;
             }
-        }
-        catch (Exception e) when (!isForLane && e is StorageFailedException or DatabaseTamperedException)
-        {
-            // Only a lane can stop the node or begin a repair. A failed sync must not be forgotten: the next one could report success
-            // for pages that are lost, and the log that has them would be truncated.
-            Interlocked.CompareExchange(ref _closeFailure, ExceptionDispatchInfo.Capture(e), null);
         }
         finally
         {

@@ -461,7 +461,13 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Records on disk that all files have an entry there, so that the log up to it is no longer needed.</summary>
     /// <param name="index">The entry. Each file that was changed up to it was synced afterwards.</param>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
-    public void WriteCheckpoint(long index) => new CheckpointFile(index, LastTimeMs, _list.ListSynced()).Write(Folder);
+    /// <inheritdoc cref="DatabaseCache.ConfirmClosings" path="/exception"/>
+    public void WriteCheckpoint(long index)
+    {
+        var synced = _list.ListSynced();
+        _databases.ConfirmClosings();
+        new CheckpointFile(index, LastTimeMs, synced).Write(Folder);
+    }
 
     /// <summary>Continues the draft of a staged file, or compacts a database, for a few milliseconds. It has no open entry.</summary>
     /// <returns>Whether there was something to do.</returns>
