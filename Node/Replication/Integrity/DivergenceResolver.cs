@@ -167,7 +167,7 @@ internal sealed class DivergenceResolver(
             }
         }
 
-        foreach (var name in disputed.Union(health.Files.Keys))
+        foreach (var name in disputed.Union(health.Contested.Keys))
         {
             health.Update(name, file => file.Disputed(disputed.Contains(name)));
         }

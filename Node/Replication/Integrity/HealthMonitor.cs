@@ -15,6 +15,10 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
         StringComparer.Ordinal
     );
 
+    private volatile ImmutableSortedDictionary<string, FileHealth> _contested = ImmutableSortedDictionary.Create<string, FileHealth>(
+        StringComparer.Ordinal
+    );
+
     // The sum of all files. The Raft loop asks at each tick, and a new node lacks thousands of databases.
     private volatile int _trouble;
     private TaskCompletionSource _nextChange = runtime.NewCompletion();
@@ -24,6 +28,12 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
 
     /// <summary>The files that are in doubt or were repaired recently, sorted by name.</summary>
     public IReadOnlyDictionary<string, FileHealth> Files => _files;
+
+    /// <summary>
+    /// Those of the <see cref="Files"/> that nodes disagree about. Periodic work looks only at these: a new node lacks all databases, and
+    /// going through 50,000 several times a second would take the processor that it needs to copy them.
+    /// </summary>
+    public IReadOnlyDictionary<string, FileHealth> Contested => _contested;
 
     /// <summary>
     /// How badly this node is suited to lead: 0 if no file is in doubt, and <see cref="int.MaxValue"/> if the cluster's is.
@@ -70,6 +80,8 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             }
 
             _files = next == FileHealth.Good ? _files.Remove(name) : _files.SetItem(name, next);
+            var isContested = next is { Divergence: not null } or { IsDisputed: true } or { State: ContentState.Outvoted };
+            _contested = isContested ? _contested.SetItem(name, next) : _contested.Remove(name);
             _trouble += next.Trouble - current.Trouble;
             (changed, _nextChange) = (_nextChange, runtime.NewCompletion());
         }

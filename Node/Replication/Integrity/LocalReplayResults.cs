@@ -13,7 +13,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     private LogIndex _since;
 
     /// <summary>The entries at which lanes wait, because they have a different effect here than recorded.</summary>
-    public IEnumerable<Divergence> Divergences => health.Files.Values.Select(file => file.Divergence).OfType<Divergence>();
+    public IEnumerable<Divergence> Divergences => health.Contested.Values.Select(file => file.Divergence).OfType<Divergence>();
 
     /// <summary>The files were opened.</summary>
     /// <param name="since">The effects of entries up to this one are unknown, because they were copied, or may have been.</param>

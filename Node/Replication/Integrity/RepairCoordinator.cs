@@ -61,7 +61,7 @@ internal sealed partial class RepairCoordinator(
     public bool AllowsVerification(bool isLeader)
     {
         // If a verification without repair found a file bad, the operator decides.
-        var awaitsOperator = health.FindFailing(null, file => file.State != ContentState.Outvoted) is not null;
+        var awaitsOperator = health.Contested.Values.Any(file => file.State == ContentState.Outvoted);
 
         // While outdated databases arrive, a verification of all could not confirm this node.
         var isCatchingUp = requests.Current is { } name && health.Of(name).IsOutdated && !isLeader;

@@ -32,12 +32,13 @@ internal sealed partial class RepairStatus(
 
             // A fault comes first, and then the copy that is in progress.
             var current = requests.Current;
-            var files = health.Files.Where(f => !IsFine(f.Value)).OrderBy(f => (f.Value.IsOutdated, f.Key != current)).ToList();
+            var failing = health.Files.Where(f => !IsFine(f.Value)).ToList();
+            var files = failing.OrderBy(f => (f.Value.IsOutdated, f.Key != current)).Take(RepairView.DatabasesMax).ToList();
             return files is [var (first, worst), ..]
                 ? Describe(first) with
                 {
-                    Databases = [.. files.Take(RepairView.DatabasesMax).Select(file => file.Key)],
-                    DatabaseCount = files.Count,
+                    Databases = [.. files.Select(file => file.Key)],
+                    DatabaseCount = failing.Count,
                     IsCatchingUp = worst.IsOutdated && !requests.IsStalled,
                 }
                 : null;
