@@ -158,6 +158,10 @@ internal sealed partial class ClusterRestore(
         else if (tokens.All.Count > 0)
         {
             LogTokens(point);
+            foreach (var added in directory.Current?.All.Where(token => tokens.FindById(token.Id) is null) ?? [])
+            {
+                LogOwnToken(added.Name);
+            }
         }
 
         return null;
@@ -247,4 +251,11 @@ internal sealed partial class ClusterRestore(
         Message = "The backup is from an earlier version, and has no tokens. Create the tokens of the applications again."
     )]
     private partial void LogNoTokens();
+
+    [LoggerMessage(
+        EventId = 819,
+        Level = LogLevel.Warning,
+        Message = "The token in the nodes' settings is valid as \"{Name}\", but is not in the backup. If it was revoked, revoke it again."
+    )]
+    private partial void LogOwnToken(string name);
 }

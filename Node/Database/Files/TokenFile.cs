@@ -52,7 +52,9 @@ internal static partial class TokenFile
     /// <summary>Checks a token before it enters the log, where an invalid one would stop every node that applies it.</summary>
     private static StoredToken Check(Row? row) =>
         row is { Name.Length: > 0, Sha256.Length: CreateTokenOperation.HashBytes }
+        && !row.Name.Any(char.IsControl)
         && TokenRoles.Find(row.Role) is { } role
+        && (role != TokenRole.Admin || row.Databases.Count == 0)
         && row is { CreatedMs: >= 0 and < TimeMsMax, ExpiresMs: null or < TimeMsMax }
         && !(row.ExpiresMs <= row.CreatedMs)
         && row.Databases.All(name => DatabaseName.TryParse(name ?? "", out var parsed) && parsed.Value == name)

@@ -103,7 +103,9 @@ public sealed class RestoreFromTests : IDisposable
             );
             cluster.StartAll();
             await cluster.WaitUntilReadyAsync();
-            await Wait.ForAsync(() => cluster.Logs.Should().Contain("Tokens that were revoked later are valid again"));
+            await Wait.ForAsync(() =>
+                cluster.Logs.Should().ContainAll("revoked later are valid again", "\"initial\", but is not in the backup")
+            );
             foreach (var (name, token) in tokens.Append(new("initial", NewFirst)))
             {
                 cluster.Master.Authenticate(token);
