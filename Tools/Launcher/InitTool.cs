@@ -8,6 +8,7 @@ namespace DistDb.Tools.Launcher;
 internal static class InitTool
 {
     private const int DefaultPort = 8080;
+    private const int UnprivilegedPortMin = 1024;
 
     public static Command Create()
     {
@@ -64,17 +65,22 @@ internal static class InitTool
         var nodes = hosts.Select(ReadNode).ToList();
         return nodes.CountBy(node => node).FirstOrDefault(same => same.Value > 1).Key is { } repeated
                 ? throw WrongUsage($"{repeated.Authority} is given twice; each node needs its own host or port")
+            : nodes.DistinctBy(node => node.IsLoopback).Count() > 1
+                ? throw WrongUsage("Other machines cannot reach a node at a loopback address; give its name in the network")
+            : nodes.Find(node => node.Port < UnprivilegedPortMin) is { } low
+                ? throw WrongUsage($"The service cannot use the port {low.Port}; choose one from {UnprivilegedPortMin} on")
             : nodes.Count > NodeLocation.NodeCountMax + 1 ? throw WrongUsage($"A cluster has at most {NodeLocation.NodeCountMax + 1} nodes")
             : nodes;
     }
 
     private static Uri ReadNode(string host)
     {
-        // An unknown scheme has no default port, so that ":443" differs from no port.
+        // An unknown scheme has no default port, so that ":443" differs from no port. Uri would read "1234" as the address 0.0.4.210.
         var isValid =
             Uri.TryCreate($"node://{host}", UriKind.Absolute, out var url)
             && url is { HostNameType: UriHostNameType.Dns or UriHostNameType.IPv4 or UriHostNameType.IPv6, Port: not 0 }
             && host.IndexOfAny(['/', '@', '?', '#', '%', ' ']) < 0
+            && (url.HostNameType != UriHostNameType.IPv4 || host.Split(':')[0] == url.Host)
             && url.IdnHost is not ("0.0.0.0" or "::");
         return isValid
             ? new UriBuilder(Uri.UriSchemeHttps, url!.IdnHost, url.Port < 0 ? DefaultPort : url.Port).Uri

@@ -61,6 +61,9 @@ public sealed partial class ProductionTests : IDisposable
     [InlineData("a.example.org a.example.org:8080", "given twice")]
     [InlineData("https://a.example.org", "not a valid host")]
     [InlineData("a.example.org:0", "not a valid host")]
+    [InlineData("1234", "not a valid host")]
+    [InlineData("a.example.org:443", "cannot use the port")]
+    [InlineData("localhost b.example.org", "loopback")]
     [InlineData("0.0.0.0", "not a valid host")]
     [InlineData("a.example.org --backup-to backups", "absolute path")]
     public async Task Wrong_arguments_write_nothing(string arguments, string error)
