@@ -113,7 +113,7 @@ internal static class NodeServices
         services.AddSingleton(provider => new AuditLog(
             TokensOf(provider),
             settings.Replication.Runtime.Time,
-            provider.GetRequiredService<ILogger<AuditLog>>()
+            provider.GetRequiredService<ILoggerFactory>().CreateLogger(LogLevels.Audit)
         ));
         services.AddSingleton(provider => new RequestMetrics(
             provider.GetRequiredService<MetricStore>().Instruments,

@@ -4,6 +4,9 @@ namespace DistDb.Node.Telemetry;
 /// <param name="minimum">The lowest level that is logged.</param>
 internal sealed class LogLevels(LogLevel minimum)
 {
+    /// <summary>The category that is logged at any level. Otherwise a thief could raise the level, and download data unseen.</summary>
+    public const string Audit = "DistDb.Audit";
+
     private const string Framework = "Microsoft.";
 
     private static readonly LogLevel[] _levels =
@@ -38,7 +41,7 @@ internal sealed class LogLevels(LogLevel minimum)
 
     /// <summary>Whether a message is logged.</summary>
     public bool Allow(string? category, LogLevel level) =>
-        level >= Minimum
+        (level >= Minimum || category == Audit)
         && level
             >= category switch
             {

@@ -40,7 +40,7 @@ internal sealed partial class CallService(
         var error = ErrorOf(failure);
         if (client is not null)
         {
-            audit.AddFailedCall(client.Address, client.ShownToken, error.Status);
+            audit.AddFailedCall(client.Address, client.ShownToken, error.Status, error.Code);
         }
 
         metrics.EndCall(span: null, command: "", error.Status, Stopwatch.GetTimestamp());
@@ -86,7 +86,7 @@ internal sealed partial class CallService(
 
         if (error is not null)
         {
-            audit.AddFailedCall(running.Access.Client, running.ShownToken, error.Status);
+            audit.AddFailedCall(running.Access.Client, running.ShownToken, error.Status, error.Code);
             output.Fail(error);
         }
 

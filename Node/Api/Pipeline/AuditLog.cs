@@ -8,10 +8,12 @@ namespace DistDb.Node.Api.Pipeline;
 /// </summary>
 /// <remarks>
 /// Anyone who reaches the port can cause rejections, so their rate is limited; otherwise they could fill the disk with the log. Each kind
-/// of event has its own limit. With a single one, a thief could hide the download of a backup behind a flood of other requests.
+/// of event has its own limit. With a single one, a thief could hide the download of a backup behind a flood of other requests. Failed
+/// requests are a kind of their own for the same reason.
 /// </remarks>
 /// <param name="getTokens">Returns the cluster's tokens; null if they are unknown.</param>
-internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider time, ILogger<AuditLog> logger)
+/// <param name="logger">Has the category <see cref="Telemetry.LogLevels.Audit"/>.</param>
+internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider time, ILogger logger)
 {
     /// <summary>The most events of one kind in a minute.</summary>
     public const int EventsMax = 60;
@@ -34,7 +36,7 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
     public void AddRequest(HttpContext context, int status)
     {
         var request = context.Request;
-        if (IsRejection(status))
+        if (status >= StatusCodes.Status400BadRequest && IsRejection(status, Problem.CodeOf(context)))
         {
             AddRejection(Describe(request), AccessControl.AddressOf(context), BearerToken.Of(request), status);
         }
@@ -48,9 +50,10 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
     /// <summary>Logs a call of the .NET provider that has failed, if its token was the reason.</summary>
     /// <param name="shownToken">The client's token as sent, or null.</param>
     /// <param name="status">The HTTP status that its error would have.</param>
-    public void AddFailedCall(string client, string? shownToken, int status)
+    /// <param name="code">The code of its error.</param>
+    public void AddFailedCall(string client, string? shownToken, int status, string code)
     {
-        if (IsRejection(status))
+        if (IsRejection(status, code))
         {
             AddRejection("a call of the .NET provider", client, shownToken, status);
         }
@@ -70,7 +73,9 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
         Add(command, $"{command} {database}", caller, status);
     }
 
-    private static bool IsRejection(int status) => status is StatusCodes.Status401Unauthorized or StatusCodes.Status403Forbidden;
+    /// <summary>Two errors have the status 403 although the token is fine. Clients often get the first, and then ask the master.</summary>
+    private static bool IsRejection(int status, string? code) =>
+        status is StatusCodes.Status401Unauthorized or StatusCodes.Status403Forbidden && code is not ("not_master" or "privileged_flag");
 
     private static bool IsAudited(RouteEndpoint route, HttpRequest request) =>
         route.Metadata.GetMetadata<Audited>() is not null
@@ -84,7 +89,7 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
 
     private void Add(string kind, string action, Caller caller, int status)
     {
-        if (IsDue(kind))
+        if (IsDue(status < StatusCodes.Status400BadRequest ? kind : $"failed {kind}"))
         {
             LogAction(action, caller.Client, caller.Token ?? "none", status);
         }

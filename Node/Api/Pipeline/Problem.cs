@@ -119,12 +119,18 @@ internal static class Problem
                 Classify(problem);
             }
 
+            context.HttpContext.Features.Set(problem);
+
             // libSQL's JDBC driver ignores the status, and takes a response without this member for a success.
             if (context.HttpContext.Request.Path is var path && (path == "/" || path.StartsWithSegments("/db")))
             {
                 problem.Extensions["error"] = problem.Detail;
             }
         };
+
+    /// <summary>The code of the problem that a request was answered with; null if there was none.</summary>
+    public static string? CodeOf(HttpContext context) =>
+        context.Features.Get<Microsoft.AspNetCore.Mvc.ProblemDetails>()?.Extensions["code"] as string;
 
     private static void Classify(Microsoft.AspNetCore.Mvc.ProblemDetails problem)
     {

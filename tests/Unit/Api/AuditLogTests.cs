@@ -19,22 +19,27 @@ public sealed class AuditLogTests
     {
         for (var i = 0; i < 1000; i++)
         {
-            _audit.AddFailedCall("10.0.0.9", $"guess-{i}", StatusCodes.Status401Unauthorized);
+            _audit.AddFailedCall("10.0.0.9", $"guess-{i}", StatusCodes.Status401Unauthorized, "unauthorized");
             _audit.AddOperation(
                 new CreateDatabaseOperation($"d{i}", IfNotExists: false),
                 new("10.0.0.9", "thief"),
                 StatusCodes.Status200OK
             );
+            _audit.AddOperation(
+                new DropDatabaseOperation("none", IfExists: false),
+                new("10.0.0.9", "thief"),
+                StatusCodes.Status404NotFound
+            );
         }
 
         _audit.AddOperation(new DropDatabaseOperation("shop", IfExists: false), new("10.0.0.9", "thief"), StatusCodes.Status200OK);
 
-        _log.Collector.Count.Should().Be((2 * (AuditLog.EventsMax + 1)) + 1);
+        _log.Collector.Count.Should().Be((3 * (AuditLog.EventsMax + 1)) + 1);
         _log.LatestRecord.Message.Should().Be("Audit: drop_db shop from 10.0.0.9 ended with status 200; client token: thief.");
         _log.Collector.Clear();
         _time.Advance(TimeSpan.FromMinutes(1));
 
-        _audit.AddFailedCall("10.0.0.9", "the-secret", StatusCodes.Status401Unauthorized);
+        _audit.AddFailedCall("10.0.0.9", "the-secret", StatusCodes.Status401Unauthorized, "unauthorized");
 
         _log.Collector.GetSnapshot()
             .Select(record => record.Message)

@@ -29,6 +29,11 @@ public sealed class AuditTests
 
         other.Authenticate("a-token-that-nobody-has-created");
         (await other.LocalQueryAsync("SELECT 1")).Status.Should().Be(401);
+        other.Authenticate(admin);
+        (await other.ExecAsync("CREATE TABLE t(a)")).Code.Should().Be("not_master");
+        (await master.SendAsync(new(HttpMethod.Put, "/log-level") { Content = new StringContent("""{"level":"error"}""") }))
+            .IsOk.Should()
+            .BeTrue();
         await ToolAsync("backup main --to main.db");
         await ToolAsync("shell -c 'CREATE DATABASE shop' -c 'DROP DATABASE shop'");
         await ToolAsync("promote 0");
@@ -46,7 +51,7 @@ public sealed class AuditTests
                     "Audit: POST /cluster/promote from 127.0.0.1 ended with status 200; client token: admin."
                 )
         );
-        cluster.Logs.Should().NotContainAny(admin, app, "nobody-has", "GET /tokens");
+        cluster.Logs.Should().NotContainAny(admin, app, "nobody-has", "GET /tokens", "rejected with status 403; client token: admin");
 
         // Only node 1 has seen the token.
         await Wait.ForAsync(async () =>
