@@ -35,9 +35,10 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private TaskCompletionSource? _reopened;
     private volatile ReplicaDatabase? _cluster;
 
-    // The closings that queries are performing, and the first one that has failed.
-    private readonly List<Task> _closingForQueries = [];
-    private volatile ExceptionDispatchInfo? _closeFailure;
+    // The closings that may sync, and how they have failed. Only a lane can stop the node or begin a repair, but queries close files too.
+    private readonly List<Task> _closings = [];
+    private volatile ExceptionDispatchInfo? _failedSync;
+    private volatile ExceptionDispatchInfo? _foundDamage;
 
     // The sizes of closed files, which do not change. Read without the lock.
     private readonly ConcurrentDictionary<string, long> _closedBytes = [];
@@ -143,7 +144,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <inheritdoc cref="DatabaseSet.LeaseAsync"/>
     public async Task<DatabaseLease?> LeaseAsync(string name, CancellationToken cancellationToken)
     {
-        CloseExcessForQuery();
+        // Each query may add a connection with two files. If queries left the written databases to the lanes, a report over all tenants
+        // would open files faster than those close them, and use up the file handles.
+        SyncAndCloseExcess();
         DatabaseLease? lease;
         while (TryLease(name, Purpose.Query, out lease) is { } change)
         {
@@ -298,15 +301,12 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <exception cref="DatabaseTamperedException">Another program has changed a file.</exception>
     public void CloseExcess()
     {
+        SyncAndCloseExcess();
         ThrowCloseFailure();
-        for (var i = 0; i < ClosedAtOnce && TakeExcess(mayBeWritten: true) is { } database; i++)
-        {
-            Close(database);
-        }
     }
 
     /// <summary>
-    /// Waits for the databases that queries are closing, and throws if a sync has failed. A checkpoint must call it. After a failed sync,
+    /// Waits for the databases that other threads are closing, and throws if a sync has failed. A checkpoint must call it. After a failed sync,
     /// the next one can report success for pages that are lost, and the checkpoint would let the log delete their only copy.
     /// </summary>
     /// <inheritdoc cref="CloseExcess" path="/exception"/>
@@ -315,7 +315,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         Task[] closings;
         using (_runtime.Enter(_lock))
         {
-            closings = [.. _closingForQueries];
+            closings = [.. _closings];
         }
 
         Array.ForEach(closings, closing => _runtime.Wait(closing));
@@ -459,7 +459,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             }
         }
 
-        return new(database, () => EndLease(database, purpose, closes));
+        return new(database, () => EndLease(database, closes));
     }
 
     private ReplicaDatabase OpenUnchanged(string name, ClosedFile? closed)
@@ -481,7 +481,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         return database;
     }
 
-    private void EndLease(ReplicaDatabase database, Purpose purpose, bool closes)
+    private void EndLease(ReplicaDatabase database, bool closes)
     {
         using (_runtime.Enter(_lock))
         {
@@ -494,19 +494,10 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         {
             Close(database);
         }
-
-        // Lanes close databases only while they write. The caller may hold a lock, so nothing is synced here.
-        for (var i = 0; purpose != Purpose.Write && i < ClosedAtOnce && TakeExcess(mayBeWritten: false) is { } excess; i++)
-        {
-            Close(excess);
-        }
     }
 
-    /// <summary>
-    /// Makes room before a query. Each query may add a connection with two files. If written databases were left to the lanes, which do not
-    /// run on an idle node, a report over all tenants would use up the file handles.
-    /// </summary>
-    private void CloseExcessForQuery()
+    /// <summary>Syncs and closes some databases if too many are open. A failure is kept for <see cref="ThrowCloseFailure"/>.</summary>
+    private void SyncAndCloseExcess()
     {
         for (var i = 0; i < ClosedAtOnce && HasExcess; i++)
         {
@@ -514,30 +505,31 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             var closed = _runtime.NewCompletion();
             using (_runtime.Enter(_lock))
             {
-                if (_closeFailure is not null || (database = TakeExcess(mayBeWritten: true)) is null)
+                if ((_failedSync ?? _foundDamage) is not null || (database = TakeExcess()) is null)
                 {
                     return;
                 }
 
-                _closingForQueries.Add(closed.Task);
+                _closings.Add(closed.Task);
             }
 
-            ExceptionDispatchInfo? failure = null;
             try
             {
                 Close(database);
             }
-            catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException)
+            catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
             {
-                // Only a lane can stop the node or begin a repair.
-                failure = ExceptionDispatchInfo.Capture(e);
+                _foundDamage = ExceptionDispatchInfo.Capture(e);
+            }
+            catch (StorageFailedException e)
+            {
+                _failedSync = ExceptionDispatchInfo.Capture(e);
             }
             finally
             {
                 using (_runtime.Enter(_lock))
                 {
-                    _closeFailure ??= failure;
-                    _closingForQueries.Remove(closed.Task);
+                    _closings.Remove(closed.Task);
                 }
 
                 closed.SetResult();
@@ -545,13 +537,13 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>Throws the error of <see cref="CloseExcessForQuery"/>, if any. Damage is thrown once, because it is repaired.</summary>
+    /// <summary>Throws an error of <see cref="SyncAndCloseExcess"/>. Damage is thrown only once, because a repair follows.</summary>
     private void ThrowCloseFailure()
     {
-        if (_closeFailure is { } failure)
+        _failedSync?.Throw();
+        if (_foundDamage is not null)
         {
-            _closeFailure = failure.SourceException is StorageFailedException { IsDamage: false } ? failure : null;
-            failure.Throw();
+            Interlocked.Exchange(ref _foundDamage, null)?.Throw();
         }
     }
 
@@ -566,11 +558,11 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         && (!database.IsUsedByWriter || (mayBeWritten && database.Writer is { HasInteractiveTransaction: false, HasEntry: false }));
 
     /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase)"/>, or null.</summary>
-    private ReplicaDatabase? TakeExcess(bool mayBeWritten)
+    private ReplicaDatabase? TakeExcess()
     {
         using (_runtime.Enter(_lock))
         {
-            return HasExcess && _byUse.FirstOrDefault(d => MayClose(d, mayBeWritten)) is { } oldest ? Detach(oldest.Name) : null;
+            return HasExcess && _byUse.FirstOrDefault(d => MayClose(d, mayBeWritten: true)) is { } oldest ? Detach(oldest.Name) : null;
         }
     }
 

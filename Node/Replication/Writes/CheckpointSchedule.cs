@@ -82,7 +82,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, DiskAcc
     /// <summary>That step begins.</summary>
     public void BeginStep() => _isInStep = true;
 
-    /// <summary>That step has ended. If it has failed, the node stops or <see cref="Restart"/> follows.</summary>
+    /// <summary>That step has ended. If it has failed, the node stops, or a repair follows.</summary>
     public void EndStep() => (_isInStep, _isRunning) = (false, _remaining.TryDequeue(out _));
 
     /// <summary>The files were opened, and have this entry on disk.</summary>

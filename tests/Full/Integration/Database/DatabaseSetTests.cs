@@ -518,6 +518,29 @@ public sealed partial class DatabaseSetTests : IDisposable
     }
 
     [Fact]
+    public async Task A_sync_that_fails_on_the_thread_of_a_query_lets_no_checkpoint_pass()
+    {
+        for (var i = 0; i < 9; i++)
+        {
+            Create($"d{i}");
+        }
+
+        Do("d0", "CREATE TABLE t(a)");
+        using (var fault = DiskFault.Arm(PathOf("d0"), FaultyCall.Sync))
+        {
+            for (var i = 0; i < 16; i++)
+            {
+                (await ReadAsync($"d{1 + (i % 8)}", "SELECT 1")).Should().Be(1);
+            }
+
+            fault.Count.Should().Be(1, "a failed sync is not repeated");
+        }
+
+        _set.Invoking(set => set.WriteCheckpoint(set.FindLastIndex())).Should().Throw<StorageFailedException>();
+        _set.Invoking(set => set.CloseExcess()).Should().Throw<StorageFailedException>();
+    }
+
+    [Fact]
     public void File_handle_limit_matches_the_limit_of_the_process()
     {
         var line = File.ReadLines("/proc/self/limits").Single(line => line.StartsWith("Max open files", StringComparison.Ordinal));
