@@ -17,20 +17,14 @@ if [[ ${1:-} != --inside ]]; then
   work=$(mktemp -d)
   trap 'rm -rf "$work"; find /sys/fs/cgroup -depth -type d -path "*/distdb-${work##*.}-*" -delete' EXIT
   if (($# > 0)); then cp "$1" "$work"; else packaging/build.sh --output "$work" "linux-$(uname -m | sed 's/x86_/x/; s/aarch/arm/')"; fi
-  system=$PWD/artifacts/systemd-root
-  if [[ ! -d $system ]]; then
-    rm -rf "$system.part"
-    mkdir -p "$system.part"
-    debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,rsync,adduser,libssl3,iproute2 bookworm "$system.part" >"$work/log"
-    mv "$system.part" "$system"
-  fi
+  debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,rsync,adduser,libssl3,iproute2 bookworm "$work/system" >"$work/log"
   # Ending the first process of these namespaces ends all containers.
-  unshare --net --mount --pid --fork --kill-child --mount-proc tests/Ecosystem/systemd/run.sh --inside "$work" "$system"
+  unshare --net --mount --pid --fork --kill-child --mount-proc tests/Ecosystem/systemd/run.sh --inside "$work"
   echo "The service passed."
   exit
 fi
 
-page=$PWD/docs/production.md work=$2 system=$3 hosts=(10.77.0.1 10.77.0.2 10.77.0.3)
+page=$PWD/docs/production.md work=$2 hosts=(10.77.0.1 10.77.0.2 10.77.0.3)
 cd "$work"
 dpkg-deb --extract distdb_*.deb own
 PATH=$work/own/usr/bin:$PATH
@@ -63,7 +57,7 @@ ip link add bridge0 up type bridge
 ip address add 10.77.0.254/24 dev bridge0
 for id in 0 1 2; do
   mkdir -p "$id"/{changes,work,root}
-  mount -t overlay overlay -o "lowerdir=$system,upperdir=$id/changes,workdir=$id/work" "$id/root"
+  mount -t overlay overlay -o "lowerdir=system,upperdir=$id/changes,workdir=$id/work" "$id/root"
   : >"$id/root/etc/machine-id"
   cp distdb_*.deb "$id/root"
   (
