@@ -418,7 +418,8 @@ public sealed class ChangeFeedTests : IDisposable
         change.Operation == Change.Schema
             ? $"{change.Statement} {change.Name}".Trim()
             : $"{change.Operation} {change.Table} "
-                + $"{Say(change.Key)}{(change.OldKey is { } old ? $" was {Say(old)}" : "")}{(change.Values is { } values ? $": {Say(values)}" : "")}";
+                + $"{Say(change.Key)}{(change.OldKey is { } old ? $" was {Say(old)}" : "")}"
+                + $"{(change.Values is { } values ? $": {Say(values)}" : "")}";
 
     private static string Say(IEnumerable<(string Name, SqlValue Value)> values) =>
         string.Join(' ', values.Select(v => $"{v.Name}={Say(v.Value)}"));
