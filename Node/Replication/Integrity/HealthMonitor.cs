@@ -30,8 +30,8 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     public IReadOnlyDictionary<string, FileHealth> Files => _files;
 
     /// <summary>
-    /// Those of the <see cref="Files"/> that nodes disagree about. Periodic work looks only at these: a new node lacks all databases, and
-    /// going through 50,000 several times a second would take the processor that it needs to copy them.
+    /// Those of the <see cref="Files"/> that nodes disagree about. The sweeps look only at these: a new node lacks all databases, and
+    /// going through 50,000 forty times a second would take the processor that it needs to copy them.
     /// </summary>
     public IReadOnlyDictionary<string, FileHealth> Contested => _contested;
 

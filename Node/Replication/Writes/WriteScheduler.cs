@@ -962,8 +962,8 @@ internal sealed class WriteScheduler
     /// <summary>Notes whether the log has committed a lane's open entry, and whether its clients can be answered now.</summary>
     private void Settle(Lane lane)
     {
-        // Index and term must both match. After a change of the leader, the same index can hold another entry, and the clients of this one
-        // would be told of a success that is in no log.
+        // Unless the entry was read from the committed log, index and term must both match. After a change of the leader, the same index
+        // can hold another entry, and the clients of this one would be told of a success that is in no log.
         if (
             lane.Open is not { Stage: EntryStage.Executed } open
             || !lane.Backlog.TryPeek(out var next)
