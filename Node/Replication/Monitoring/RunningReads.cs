@@ -31,9 +31,13 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
     /// <summary>Cancels the queries of callers that are no longer accepted. Called every few dozen milliseconds.</summary>
     public void Sweep(Func<Caller, Failure?> check)
     {
-        foreach (var (_, read) in _reads.Where(entry => check(entry.Value.Caller) is not null))
+        foreach (var (_, read) in _reads)
         {
-            _ = read.Cancel();
+            if (check(read.Caller) is { } refusal)
+            {
+                read.Refusal = refusal;
+                _ = read.Cancel();
+            }
         }
     }
 
@@ -57,6 +61,9 @@ internal sealed class RunningReads(NodeId self, StatementStatistics statistics, 
     ) : IDisposable
     {
         private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(client);
+
+        /// <summary>Why the sweep has cancelled it, for example a revoked token; null if it has not. Only the sweep sets it.</summary>
+        public Failure? Refusal { get; set; }
 
         public long Number => number;
 

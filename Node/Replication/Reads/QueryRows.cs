@@ -59,7 +59,7 @@ internal sealed class QueryRows : IDisposable
         }
         catch (OperationCanceledException) when (_activity is { IsCancelled: true })
         {
-            batch = new([], IsLast: true, ActivityItem.Cancellation("query"));
+            batch = new([], IsLast: true, _activity.Refusal ?? ActivityItem.Cancellation("query"));
         }
 
         if (_activity is { } activity)
