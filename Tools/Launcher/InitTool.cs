@@ -75,15 +75,16 @@ internal static class InitTool
 
     private static Uri ReadNode(string host)
     {
-        // An unknown scheme has no default port, so that ":443" differs from no port. Uri would read "1234" as the address 0.0.4.210.
+        // The number 1234 would be read as the address 0.0.4.210.
         var isValid =
-            Uri.TryCreate($"node://{host}", UriKind.Absolute, out var url)
+            Uri.TryCreate($"https://{host}", UriKind.Absolute, out var url)
             && url is { HostNameType: UriHostNameType.Dns or UriHostNameType.IPv4 or UriHostNameType.IPv6, Port: not 0 }
-            && host.IndexOfAny(['/', '@', '?', '#', '%', ' ']) < 0
+            && host.IndexOfAny(['/', '\\', '@', '?', '#', '%', ' ']) < 0
             && (url.HostNameType != UriHostNameType.IPv4 || host.Split(':')[0] == url.Host)
             && url.IdnHost is not ("0.0.0.0" or "::");
+        var hasPort = host.LastIndexOf(':') > host.LastIndexOf(']');
         return isValid
-            ? new UriBuilder(Uri.UriSchemeHttps, url!.IdnHost, url.Port < 0 ? DefaultPort : url.Port).Uri
+            ? new UriBuilder(Uri.UriSchemeHttps, url!.IdnHost, hasPort ? url.Port : DefaultPort).Uri
             : throw WrongUsage($"\"{host}\" is not a valid host. Examples: db0.example.org, 10.0.0.1:9000, [fd00::1]");
     }
 
