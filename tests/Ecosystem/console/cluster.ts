@@ -119,6 +119,12 @@ export class Cluster {
     return this.send({ command: 'exec', query, params })
   }
 
+  /** Runs a tool of distdb on this cluster. Throws an exception if it fails. */
+  runTool(...args: string[]): void {
+    const [file = '', ...first] = program
+    execFileSync(file, [...first, ...args, '--url', this.url(0)])
+  }
+
   /** Sends a GET request to a node. */
   get(id: number, path: string): Promise<Answer> {
     return this.#request(id, path, 'GET')

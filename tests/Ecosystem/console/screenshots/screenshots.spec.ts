@@ -1,5 +1,4 @@
 // Renews the pictures in docs/images: tests/run.sh console --config screenshots
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Cluster } from '../cluster.ts'
 import { expect, open, test, type Page } from '../fixtures.ts'
@@ -15,8 +14,7 @@ async function save(page: Page, name: string, height = 800): Promise<void> {
 }
 
 test.beforeAll(async ({ cluster }) => {
-  const imported = await cluster.importWithTool(database, 'music.sql', readFileSync(join(root, 'tests/Fixtures/Chinook_Sqlite.sql')))
-  expect(imported).toMatchObject({ isOk: true })
+  cluster.runTool('import', database, join(root, 'tests/Fixtures/Chinook_Sqlite.sql'))
 })
 
 test('cluster', async ({ page, cluster }) => {

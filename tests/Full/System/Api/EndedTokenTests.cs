@@ -160,11 +160,14 @@ public sealed class EndedTokenTests(EndedTokenTests.Fixture fixture) : IClassFix
     private async Task<List<string>> DescribeAsync()
     {
         List<string> state = [(await Admin.RunAsync("SELECT * FROM t")).Rows, (await Admin.RunAsync("SELECT * FROM t", "main")).Rows];
-        foreach (var path in (string[])["/saved-queries", "/log-level", "/cluster/settings", "/cluster/members", "/tokens"])
+        foreach (var path in (string[])["/saved-queries", "/log-level", "/cluster/settings", "/cluster/members"])
         {
             state.Add((await Admin.DoAsync("GET", path)).Text);
         }
 
+        // Not their last uses, which change with each request.
+        var tokens = (await Admin.DoAsync("GET", "/tokens")).Json.GetProperty("tokens").EnumerateArray();
+        state.AddRange(tokens.Select(token => string.Concat(token.EnumerateObject().Where(field => field.Name != "last_used"))));
         (await Admin.DoAsync("GET", "/databases")).Text.Should().NotContain("intruder");
         return state;
     }
