@@ -8,6 +8,8 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Data;
 
 /// <summary>Features that SQLite's provider does not have. <see cref="SideBySideTests"/> compares the common ones.</summary>
+/// <remarks>No other test runs beside these, because one measures the memory of the whole process.</remarks>
+[Collection(nameof(AloneInProcess))]
 public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
     private string Servers => string.Join(',', shared.Cluster.Nodes.Select(node => node.Address));
@@ -284,7 +286,7 @@ public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCl
                 sum += reader.GetInt64(0);
                 if (i == 30_000)
                 {
-                    // 30 MB have been read. The limit leaves room for allocations of other tests in the same process.
+                    // 30 MB have been read.
                     (GC.GetTotalMemory(forceFullCollection: true) - before).Should().BeLessThan(15 << 20, "the rows are not gathered");
                 }
             }
