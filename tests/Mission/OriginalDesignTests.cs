@@ -107,7 +107,7 @@ public sealed partial class OriginalDesignTests(QuickStartCluster cluster, Opera
     [Fact]
     public async Task The_requests_in_the_README_work()
     {
-        var requests = CurlCommands().Matches(await File.ReadAllTextAsync(Repository.PathOf("README.md")));
+        var requests = CurlCommands().Matches(Repository.Read("README.md"));
         requests.Count.Should().BeGreaterThanOrEqualTo(3);
 
         foreach (Match request in requests)

@@ -9,6 +9,9 @@ internal static class Repository
     /// <summary>Returns the full path of a file in the repository.</summary>
     public static string PathOf(string name) => Path.Combine(Root, name);
 
+    /// <summary>Returns the text of a file in the repository.</summary>
+    public static string Read(string name) => File.ReadAllText(PathOf(name));
+
     /// <summary>The path of a file in <c>tests/Fixtures</c>.</summary>
     public static string Fixture(string name) => PathOf("tests/Fixtures/" + name);
 

@@ -19,14 +19,14 @@ public sealed partial class DocumentedCodeCoverageTests
     [Fact]
     public void Every_example_is_in_a_test()
     {
-        var tested = Normalize(string.Concat(_tests.Select(test => File.ReadAllText(Repository.PathOf(test)))));
+        var tested = Normalize(string.Concat(_tests.Select(test => Repository.Read(test))));
         var documents = _folders
             .SelectMany(folder => Directory.GetFiles(Repository.PathOf(folder), "*.md", SearchOption.AllDirectories))
             .Concat(Directory.GetFiles(Repository.Root, "*.md"));
         var parts = (
             from document in documents
-            from example in Examples().Matches(File.ReadAllText(document))
-            from part in Parts().Split(example.Groups["code"].Value)
+            from example in Markdown.CodeBlocks("csharp|cs|c#", File.ReadAllText(document))
+            from part in Parts().Split(example)
             select (Document: document, Code: part)
         ).ToList();
 
@@ -36,9 +36,6 @@ public sealed partial class DocumentedCodeCoverageTests
 
     /// <summary>Removes what may differ: comments, formatting, and the calls that replace addresses.</summary>
     private static string Normalize(string code) => AddressCalls().Replace(Formatting().Replace(Comments().Replace(code, ""), ""), "$1");
-
-    [GeneratedRegex(@"```(csharp|cs|c#)\n(?<code>.*?)```", RegexOptions.Singleline | RegexOptions.IgnoreCase)]
-    private static partial Regex Examples();
 
     /// <summary>Types and using directives are not next to the statements in a test.</summary>
     [GeneratedRegex(@"\n\n(?=(?:internal )?sealed class )|(?<=^using [\w.]+;)\n", RegexOptions.Multiline)]

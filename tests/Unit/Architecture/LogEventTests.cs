@@ -34,7 +34,7 @@ public sealed partial class LogEventTests
     public void Documented_log_events_match_the_code()
     {
         var documented = Rows()
-            .Matches(File.ReadAllText(Repository.PathOf("docs/operating.md")))
+            .Matches(Repository.Read("docs/operating.md"))
             .Select(m =>
                 (int.Parse(m.Groups["id"].Value, CultureInfo.InvariantCulture), m.Groups["level"].Value, m.Groups["message"].Value)
             );

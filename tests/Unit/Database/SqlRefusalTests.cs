@@ -108,7 +108,7 @@ public sealed class SqlRefusalTests : IDisposable
     [Fact]
     public void Documented_unsupported_SQL_matches_the_tests()
     {
-        var document = File.ReadAllText(Repository.PathOf("docs/sql.md"));
+        var document = Repository.Read("docs/sql.md");
         var section = document.Split("## Unsupported SQL", 2)[1].Split("\n##", 2)[0];
         var rows = section
             .Split('\n')

@@ -118,7 +118,7 @@ public sealed class NodeOptionsTests : IDisposable
     [Fact]
     public void Every_option_is_documented()
     {
-        var document = File.ReadAllText(Repository.PathOf("docs/configuration.md"));
+        var document = Repository.Read("docs/configuration.md");
         var names = _command.Options.Where(option => !option.Hidden).Select(option => option.Name);
         names.Should().HaveCountGreaterThan(30).And.OnlyContain(name => document.Contains($"`{name}`"));
     }

@@ -86,7 +86,7 @@ internal static class TenantRoutes
     /// <param name="file">A SQLite file to restore.</param>
     public static List<(string Route, HttpRequestMessage Request)> Create(string transaction, string activity, byte[] file)
     {
-        var document = JsonElement.Parse(File.ReadAllText(Repository.PathOf("Node/Api/openapi.json")));
+        var document = JsonElement.Parse(Repository.Read("Node/Api/openapi.json"));
         List<string> routes =
         [
             .. from path in document.GetProperty("paths").EnumerateObject()

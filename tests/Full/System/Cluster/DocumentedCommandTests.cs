@@ -116,7 +116,7 @@ public sealed class DocumentedCommandTests : IDisposable
     [Fact]
     public async Task The_example_in_Python_works_and_skips_a_dead_node()
     {
-        var example = (await File.ReadAllTextAsync(Repository.PathOf("docs/clients/python.md"))).Split("```python\n")[1].Split("```")[0];
+        var example = Markdown.CodeBlocks("python", Repository.Read("docs/clients/python.md")).Single();
         var command = $"no_proxy='*' '{Prerequisites.Program("python3")}' - <<'END'\n{example}END";
         await using var cluster = await ProcessCluster.StartAsync(2);
         (await RunAsync(cluster, command)).Should().Be((0, "[['hello']]\n"));

@@ -19,8 +19,7 @@ public sealed partial class ProductionTests : IDisposable
     [Fact]
     public async Task Five_commands_lead_to_a_tested_restore()
     {
-        var page = await File.ReadAllTextAsync(Repository.PathOf("docs/production.md"));
-        var blocks = Blocks().Matches(page).Select(block => block.Groups[1].Value.Trim()).ToList();
+        var blocks = Markdown.CodeBlocks("sh", Repository.Read("docs/production.md")).Select(block => block.Trim()).ToList();
         blocks.Select(block => block.Split(' ')[0]).Should().Equal("distdb", "dpkg", "rsync", "systemctl", "distdb", "distdb");
         var port = FreePorts.Find(3);
         var init = Hosts().Replace(blocks[0], host => $"127.0.0.1:{port + (host.Value[2] - '0')}");
@@ -110,9 +109,6 @@ public sealed partial class ProductionTests : IDisposable
         var data = Directory.CreateDirectory(settings["DISTDB_DATA"]).FullName;
         _nodes.Add(DistDbProcess.Start(data, settings, settings["DISTDB_START"].Split(' ')));
     }
-
-    [GeneratedRegex("```sh\n(.*?)```", RegexOptions.Singleline)]
-    private static partial Regex Blocks();
 
     [GeneratedRegex(@"db\d\.example\.org")]
     private static partial Regex Hosts();

@@ -8,7 +8,8 @@ public sealed partial class RunbookTests : IAsyncDisposable
 {
     private const string ExampleActivity = "t1-5c0ffee";
 
-    private static readonly Dictionary<string, string> _sections = File.ReadAllText(Repository.PathOf("docs/runbook.md"))
+    private static readonly Dictionary<string, string> _sections = Repository
+        .Read("docs/runbook.md")
         .Split("\n## ")
         .Skip(1)
         .ToDictionary(section => section[..section.IndexOf('\n', StringComparison.Ordinal)]);

@@ -14,7 +14,7 @@ public sealed class NginxTests
         var nginx = Prerequisites.Program("nginx");
         await using var cluster = await ProcessCluster.StartAsync();
         var (folder, port) = (Directory.CreateDirectory(Path.Combine(cluster.Folder, "nginx")).FullName, FreePorts.Find(2));
-        var location = File.ReadAllText(Repository.PathOf("docs/clients/protocol.md")).Split("```nginx\n")[1].Split("```")[0];
+        var location = Markdown.CodeBlocks("nginx", Repository.Read("docs/clients/protocol.md")).Single();
         await File.WriteAllTextAsync(
             Path.Combine(folder, "nginx.conf"),
             $$"""

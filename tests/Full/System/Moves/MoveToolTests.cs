@@ -378,7 +378,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
         var nginx = Prerequisites.Program("nginx");
         var (moved, kept) = (await pair.CreateAsync("shop_7"), await pair.CreateAsync("shop_70"));
         var (folder, port) = (Directory.CreateDirectory(Path.Combine(Source.Folder, "nginx")).FullName, FreePorts.Find(1));
-        var document = (await File.ReadAllTextAsync(Repository.PathOf("docs/tools.md"))).Replace("listen 8080", $"listen 127.0.0.1:{port}");
+        var document = Repository.Read("docs/tools.md").Replace("listen 8080", $"listen 127.0.0.1:{port}");
         foreach (var node in (int[])[1, 2])
         {
             document = document
@@ -402,7 +402,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
             http {
               access_log off; client_body_temp_path body; proxy_temp_path proxy;
               fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
-              {{document.Split("```nginx\n")[1].Split("```")[0]}}
+              {{Markdown.CodeBlocks("nginx", document).Single()}}
             }
             """
         );

@@ -1,10 +1,9 @@
-using System.Text.RegularExpressions;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Moves;
 
 /// <summary>Runs the commands of <c>docs/tenants.md</c> with <c>samples/tenants</c>. The suite <c>kubernetes</c> adds faults.</summary>
-public sealed partial class TenantsSampleTests
+public sealed class TenantsSampleTests
 {
     [Fact]
     public async Task A_shop_signs_up_is_migrated_and_moves_as_documented()
@@ -17,12 +16,11 @@ public sealed partial class TenantsSampleTests
             ["PATH"] = $"{Path.GetDirectoryName(DistDbProcess.Executable)}:{Environment.GetEnvironmentVariable("PATH")}",
             ["DISTDB_URL"] = $"http://localhost:{first.BasePort}",
         };
-        var blocks = ShellBlocks()
-            .Matches(await File.ReadAllTextAsync(Repository.PathOf("docs/tenants.md")))
+        var blocks = Markdown
+            .CodeBlocks("sh", Repository.Read("docs/tenants.md"))
             .Select(block =>
                 block
-                    .Groups["code"]
-                    .Value.Replace(":8080", $":{first.BasePort}", StringComparison.Ordinal)
+                    .Replace(":8080", $":{first.BasePort}", StringComparison.Ordinal)
                     .Replace(":9080", $":{second.BasePort}", StringComparison.Ordinal)
                     .Replace(":5000", $":{port}", StringComparison.Ordinal)
                     .Replace("curl ", "curl -sS --fail-with-body ", StringComparison.Ordinal)
@@ -60,7 +58,4 @@ public sealed partial class TenantsSampleTests
             return shell.Output.Trim('\n');
         }
     }
-
-    [GeneratedRegex(@"```sh\n(?<code>.*?)```", RegexOptions.Singleline)]
-    private static partial Regex ShellBlocks();
 }

@@ -172,7 +172,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
         (await _shops.QueryAsync("SELECT name, title FROM users JOIN posts ON author = users.id")).Should().Be("a,Ann,Hello");
         (await _shops.QueryAsync("SELECT \"notnull\" FROM pragma_table_info('users') WHERE name = 'name'")).Should().Be("a,1");
 
-        void Copy(string file) => _shops.Write(file, File.ReadAllText(Repository.PathOf($"tests/Fixtures/drizzle/{file}")));
+        void Copy(string file) => _shops.Write(file, Repository.Read($"tests/Fixtures/drizzle/{file}"));
     }
 
     [Fact]
