@@ -183,15 +183,16 @@ public sealed class AttackTests(ApiCluster api)
     [Fact]
     public async Task A_body_that_arrives_too_slowly_is_rejected()
     {
+        await using var cluster = await ProcessCluster.StartAsync(0, "--timeout", "30s");
         using var client = new TcpClient { NoDelay = true };
-        await client.ConnectAsync("127.0.0.1", Node.Address.Port);
+        await client.ConnectAsync("127.0.0.1", cluster.BasePort);
         await using var stream = client.GetStream();
         await stream.WriteAsync(
             "POST /query HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 100000\r\n\r\n"u8.ToArray()
         );
 
-        // The node checks the rate after 5 s. These bytes would satisfy the web server's default of 240 a second until the time limit.
-        await stream.WriteAsync(new byte[3000]);
+        // These bytes are too few for the node after 8 s. The web server's default of 240 a second would accept them until the time limit.
+        await stream.WriteAsync(new byte[8000]);
         using var reader = new StreamReader(stream);
 
         (await reader.ReadToEndAsync()).Should().Contain("The request body arrived too slowly");
