@@ -20,12 +20,6 @@ namespace DistDb.Tools.Client;
 /// </summary>
 internal sealed class ClusterClient : IDisposable
 {
-    /// <summary>A node in the local network that does not accept a connection within this time is considered down.</summary>
-    private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(3);
-
-    /// <summary>The limit for a connection with its TLS handshake. A frozen node's system accepts connections, but nothing more.</summary>
-    private static readonly TimeSpan _handshakeTimeout = TimeSpan.FromSeconds(20);
-
     /// <summary>Replaces the timeout for one request.</summary>
     private static readonly HttpRequestOptionsKey<TimeSpan> _waitOption = new("wait");
 
@@ -41,19 +35,7 @@ internal sealed class ClusterClient : IDisposable
     public ClusterClient(TimeSpan timeout, string? token = null, CertificateTrust? trust = null)
     {
         _timeout = timeout;
-        _http = new(
-            new SocketsHttpHandler
-            {
-                // Connect directly: proxy settings in the environment are meant for external addresses.
-                UseProxy = false,
-                AllowAutoRedirect = false,
-                ConnectCallback = ConnectAsync,
-                ConnectTimeout = _handshakeTimeout,
-                SslOptions = (trust ?? CertificateTrust.OfSystem).CreateClientOptions(),
-                // Resolve host names again from time to time, in case an address changes.
-                PooledConnectionLifetime = TimeSpan.FromMinutes(5),
-            }
-        )
+        _http = new(Data.ClientHandler.Create((trust ?? CertificateTrust.OfSystem).CreateClientOptions()))
         {
             Timeout = Timeout.InfiniteTimeSpan,
             DefaultRequestHeaders = { Authorization = token is null ? null : new("Bearer", token) },
@@ -481,7 +463,7 @@ internal sealed class ClusterClient : IDisposable
             var (what, timeoutSource) =
                 limit.IsCancellationRequested || e.InnerException is not TimeoutException
                     ? ("answer", wait)
-                    : ("TLS handshake", _handshakeTimeout);
+                    : ("TLS handshake", Data.ClientHandler.HandshakeTimeout);
             throw new NodeUnreachableException(
                 node,
                 string.Create(CultureInfo.InvariantCulture, $"no {what} within {timeoutSource.TotalSeconds:0.###} s"),
@@ -492,33 +474,6 @@ internal sealed class ClusterClient : IDisposable
         {
             // HttpClient throws a bare SocketException if the server closes the connection right after accepting it.
             throw new NodeUnreachableException(node, Reason(e), e);
-        }
-    }
-
-    /// <summary>
-    /// Opens a TCP connection within <see cref="_connectTimeout"/>. That limit must not include the TLS handshake, for which a tool that
-    /// has just started on a busy machine needs seconds. It would then report healthy nodes as down.
-    /// </summary>
-    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
-    {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        try
-        {
-            var connecting = socket.ConnectAsync(context.DnsEndPoint, limit.Token);
-            limit.CancelAfter(_connectTimeout);
-            await connecting;
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch (Exception e)
-        {
-            socket.Dispose();
-            if (e is OperationCanceledException && !cancellation.IsCancellationRequested)
-            {
-                throw new SocketException((int)SocketError.TimedOut, $"no connection within {_connectTimeout.TotalSeconds:0} s");
-            }
-
-            throw;
         }
     }
 

@@ -11,9 +11,6 @@ namespace DistDb.Data;
 /// </summary>
 internal static class HttpClients
 {
-    /// <summary>A node in the local network that does not accept a connection within this time is considered down.</summary>
-    private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(3);
-
     private static readonly ConcurrentDictionary<string, Lazy<HttpClient>> _clients = new(StringComparer.Ordinal);
 
     /// <param name="ca">A PEM file; null for the operating system's CAs.</param>
@@ -36,21 +33,13 @@ internal static class HttpClients
 
     private static HttpClient Create(string? ca) =>
         new(
-            new SocketsHttpHandler
-            {
-                // Connect directly: proxy settings in the environment are meant for external addresses.
-                UseProxy = false,
-                AllowAutoRedirect = false,
-                UseCookies = false,
-                ConnectTimeout = _connectTimeout,
-                // Resolve host names again from time to time, in case an address changes.
-                PooledConnectionLifetime = TimeSpan.FromMinutes(5),
-                SslOptions = new SslClientAuthenticationOptions
+            ClientHandler.Create(
+                new SslClientAuthenticationOptions
                 {
                     EnabledSslProtocols = CertificatePolicy.Protocols,
                     CertificateChainPolicy = CertificatePolicy.Create(ReadRoots(ca)),
-                },
-            }
+                }
+            )
         )
         {
             Timeout = Timeout.InfiniteTimeSpan,

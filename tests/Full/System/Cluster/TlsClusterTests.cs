@@ -57,14 +57,20 @@ public sealed class TlsClusterTests(TlsClusterTests.TlsCluster shared) : IClassF
     }
 
     [Fact]
-    public async Task Tools_wait_for_a_slow_TLS_handshake()
+    public async Task Tools_and_the_provider_wait_for_a_slow_TLS_handshake()
     {
-        // The handshake takes a round trip of 4 s, which is longer than a tool waits for a connection.
+        // The handshake takes a round trip of 4 s, which is longer than a client waits for a connection.
         await using var proxy = new TcpProxy { Target = new(IPAddress.Loopback, shared.Cluster.BasePort) };
         using var slow = proxy.Begin(new LinkFaultKind.Slow(TimeSpan.FromSeconds(2), BytesPerSecond: 1_000_000));
         using var client = new ClusterClient(TimeSpan.FromMinutes(1), trust: shared.Authority.Trust);
+        var address = new Uri($"https://127.0.0.1:{proxy.Port}");
+        await using var connection = new DistDbConnection($"Servers={address};Ca={shared.Authority.CaPath}");
 
-        (await client.GetStatusAsync(new($"https://127.0.0.1:{proxy.Port}"), default)).Id.Should().Be(0);
+        var status = client.GetStatusAsync(address, default);
+        await Task.WhenAll(status, connection.OpenAsync());
+
+        (await status).Id.Should().Be(0);
+        (await connection.ExecuteScalarAsync<long>("SELECT 7")).Should().Be(7);
     }
 
     [Fact]
@@ -80,11 +86,11 @@ public sealed class TlsClusterTests(TlsClusterTests.TlsCluster shared) : IClassF
     [Fact]
     public async Task Documented_certificates_work()
     {
-        var commands = File.ReadLines(Repository.PathOf("docs/security.md"))
-            .SkipWhile(line => !line.StartsWith("openssl req", StringComparison.Ordinal))
-            .TakeWhile(line => line != "```");
+        var commands = Markdown
+            .CodeBlocks("sh", Repository.Read("docs/security.md"))
+            .Single(block => block.StartsWith("openssl req", StringComparison.Ordinal));
         var folder = Directory.CreateDirectory(Path.Combine(shared.Cluster.Folder, "documented")).FullName;
-        var (exitCode, output) = await BashCommand.RunAsync(folder, string.Join('\n', ["set -e", .. commands]));
+        var (exitCode, output) = await BashCommand.RunAsync(folder, "set -e\n" + commands);
         exitCode.Should().Be(0, output);
 
         var ca = Path.Combine(folder, "ca.pem");
