@@ -258,6 +258,8 @@ internal sealed class ReplicaVerifier(
             return;
         }
 
+        // The check above is about the database, and this one only about this node's file. If that file was not compared, the result
+        // still counts: it is logged, and an operator's choice also replaces the files of nodes that were down.
         var isOfContent = local.HasContentOf(result.FirstIndex, result.Database);
         lock (_lock)
         {
