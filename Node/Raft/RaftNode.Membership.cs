@@ -135,8 +135,18 @@ internal sealed partial class RaftNode
             return false;
         }
 
-        return Membership.Find(member.Id) is null || !(_progress[member.Id] is { MayVote: true, LogId: var said } && said == member.LogId);
+        return Membership.Find(member.Id) is null || !FollowerMayVote(member.Id) || _progress[member.Id].LogId != member.LogId;
     }
+
+    /// <summary>
+    /// Whether a member has reported that it may vote. A learner's report counts only once it has the current configuration. Say a founding
+    /// node was removed before it received any entry, and has joined again. It may vote according to the initial configuration, but while
+    /// it catches up, it passes the configurations without it. If it were a voter by then and the leader failed, it would refuse its vote,
+    /// and a healthy majority could elect nobody.
+    /// </summary>
+    private bool FollowerMayVote(NodeId member) =>
+        _progress[member] is { MayVote: true } progress
+        && (Membership.IsVoter(member) || progress.MatchIndex >= LogIndex.Max(MembershipIndex, _log.BaseIndex));
 
     /// <summary>
     /// Whether a response must be ignored, including its term. A leader ignores responses from nodes that are not (or no longer) its

@@ -19,7 +19,7 @@ internal sealed partial class RaftNode
                 p.Value.LogId,
                 p.Value.MatchIndex,
                 p.Value.IsActive,
-                p.Value.MayVote
+                FollowerMayVote(p.Key)
             ));
 
     /// <summary>Whether this leader is transferring leadership and therefore rejects proposals.</summary>

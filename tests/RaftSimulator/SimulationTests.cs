@@ -102,6 +102,7 @@ public sealed class SimulationTests
     [InlineData(1_004_618)] // the only founding member lost its disk and created a second cluster
     [InlineData(1_007_953)] // the removal of the last spare voter was still in progress when the others were healed
     [InlineData(901_261)] // a learner had newer entries than all nodes that could be elected, and one of them needed its vote
+    [InlineData(434_471)] // a learner became a voter before it had the entry that added it, and then refused its vote
     public void Previously_failing_seeds_pass(int seed) => Simulation.Run(seed).LeaderCount.Should().BePositive();
 
     [Theory]

@@ -98,6 +98,7 @@ public sealed class MembershipTests
         node.ProposeMembership(Voters(4)).Should().BeFalse("two of four have it");
 
         node.Receive(Accepted(B, 1, 3));
+        node.Receive(Accepted(D, 1, 3));
 
         node.ProposeMembership(Voters(5)).Should().BeTrue();
     }
@@ -165,6 +166,30 @@ public sealed class MembershipTests
         node.ProposeMembership(Voters(4)).Should().BeFalse();
 
         node.Receive(Accepted(C, 1, 2));
+
+        node.ProposeMembership(Voters(4)).Should().BeTrue();
+    }
+
+    // A learner that is behind may vote according to an old configuration, but can lose that right with the next entry that it receives.
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Only_learners_that_have_the_current_configuration_can_be_promoted(bool isCompacted)
+    {
+        var node = SettledLeader(3);
+        node.ProposeMembership(Voters(3).With(Learner(C, 103))).Should().BeTrue();
+        node.Drain();
+        node.Receive(Accepted(A, 1, 3));
+        if (isCompacted)
+        {
+            node.Disk.CutTo(new(3));
+        }
+
+        node.Receive(Accepted(C, 1, 2, mayVote: true));
+        node.ProposeMembership(Voters(4)).Should().BeFalse();
+        node.Raft.FollowerProgress.Single(f => f.Id == C).MayVote.Should().BeFalse("the policy must not wait for this promotion");
+
+        node.Receive(Accepted(C, 1, 3));
 
         node.ProposeMembership(Voters(4)).Should().BeTrue();
     }
