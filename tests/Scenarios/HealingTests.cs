@@ -188,6 +188,31 @@ public sealed class HealingTests
         int CountRequests() => cluster.Network.Sent.Count(letter => letter.From == 1 && letter.Message is VerificationRequest);
     }
 
+    [ScenarioTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_difference_that_survives_a_restore_is_repaired_after_a_late_verdict(bool wasCompared)
+    {
+        await using var cluster = await StartWithChangedFileAsync(
+            "INSERT INTO _distdb_requests VALUES ('stray', x'00', 1, 9000000000000, x'00')"
+        );
+        await cluster.SettleAsync();
+        var verdicts = cluster.Network.Hold(letter => letter.To == 1 && letter.Message is VerificationNotice);
+        var replies = cluster.Network.Drop(letter => !wasCompared && letter.From == 1 && letter.Message is ComparisonReply);
+        var verified = await cluster[0].Verifications.KeepAsync("a", Caller.Node, default);
+        verified.Should().BeOfType<VerifyAnswer.Done>().Which.Result.HasFindings.Should().Be(wasCompared);
+        replies.Remove();
+        await RestoreAsync(cluster, "c", "a");
+        await cluster.SettleAsync();
+
+        // The leader ignores these while it runs a verification, which may have passed the database before it differed.
+        cluster.Network.Drop(letter => letter.Message is VerificationRequest);
+        verdicts.Release();
+
+        await cluster.UntilAsync(() => cluster.QuarantineFiles(1).Length > 0, "node 1 has found the difference again");
+        await RequireHealedAsync(cluster, "a", 0);
+    }
+
     [Scenario]
     public async Task A_crash_while_a_copy_catches_up_loses_none_of_its_entries()
     {
@@ -253,11 +278,11 @@ public sealed class HealingTests
     }
 
     /// <summary>Starts a cluster in which another program has changed node 1's file of <c>a</c>.</summary>
-    private static async Task<ScenarioCluster> StartWithChangedFileAsync()
+    private static async Task<ScenarioCluster> StartWithChangedFileAsync(string change = "INSERT INTO t VALUES (-1)")
     {
         var cluster = await StartAsync(ScenarioCluster.Options);
         await cluster.StopAsync(1);
-        cluster.Tamper(1, "INSERT INTO t VALUES (-1)", "a");
+        cluster.Tamper(1, change, "a");
         await cluster.StartAsync(1);
         return cluster;
     }

@@ -89,7 +89,7 @@ internal sealed class ReplicaVerifier(
         }
     }
 
-    /// <summary>Has the copy of a database compared soon.</summary>
+    /// <summary>Has the new content of a database compared soon. It is not confirmed until then.</summary>
     public void Replaced(string database)
     {
         lock (_lock)
@@ -249,10 +249,11 @@ internal sealed class ReplicaVerifier(
         if (result.Database is not null && databases.IsReplacedAfter(result.Database, result.Index.Value))
         {
             // The verdict is about the old content. Acting on it could move a good new file to quarantine. But a restore keeps the
-            // internal tables, and with them any difference there, so the new content must be compared.
-            if (result.HasFindings && result.HealthOf(self) != ComparisonVerdict.Healthy)
+            // internal tables, and with them any difference there, so the new content must be compared. Demanding a verification of all
+            // databases is not enough: one that has already passed this database would satisfy the demand.
+            if ((result.HasFindings || result.IsOperatorsChoice) && result.HealthOf(self) != ComparisonVerdict.Healthy)
             {
-                Demand();
+                Replaced(result.Database);
             }
 
             return;
