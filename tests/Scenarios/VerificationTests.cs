@@ -706,6 +706,7 @@ public sealed class VerificationTests
         )
             .Should()
             .BeOfType<WriteResult.Done>();
+        await cluster.SettleAsync();
         await cluster.CrashAsync(0);
         cluster.OverwritePage(0, "row 1234");
         await cluster.StartAsync(0);
