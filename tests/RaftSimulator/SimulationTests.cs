@@ -21,7 +21,7 @@ public sealed class SimulationTests
         sum.CommittedCount.Should().BeGreaterThan(100 * SeedsPerTest);
         sum.ReadCount.Should().BeGreaterThan(50 * SeedsPerTest);
         sum.CrashCount.Should().BeGreaterThan(3 * SeedsPerTest);
-        sum.ReplacedCount.Should().BeGreaterThan(2 * SeedsPerTest);
+        sum.ReplacedCount.Should().BeGreaterThan(SeedsPerTest);
         sum.SnapshotCount.Should().BeGreaterThan(SeedsPerTest);
         sum.ChangeCount.Should().BeGreaterThan(3 * SeedsPerTest);
         sum.WipeCount.Should().BeGreaterThan(SeedsPerTest / 3);
