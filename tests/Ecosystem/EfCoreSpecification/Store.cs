@@ -13,6 +13,7 @@ using Microsoft.EntityFrameworkCore.Sqlite.Storage.Internal;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.EntityFrameworkCore.TestUtilities;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 
 namespace DistDb.EfCoreTests;
 
@@ -50,7 +51,7 @@ internal sealed class Store : RelationalTestStore
     public static IServiceCollection AddProvider(IServiceCollection services) =>
         Servers is not null ? services.AddEntityFrameworkDistDb()
         : _fileServers is null ? services.AddEntityFrameworkSqlite()
-        : services.AddEntityFrameworkSqlite().AddScoped<IRelationalDatabaseCreator, DroppingCreator>();
+        : services.AddEntityFrameworkSqlite().Replace(ServiceDescriptor.Scoped<IRelationalDatabaseCreator, DroppingCreator>());
 
     /// <summary>The selected provider's services for <c>dotnet ef</c>.</summary>
     public static IDesignTimeServices DesignTimeServices =>
