@@ -266,6 +266,17 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Whether a deferred foreign key is violated.</summary>
     public bool HasForeignKeyViolation => ReadStatus(StatusDeferredForeignKeys) != 0;
 
+    /// <summary>
+    /// Sets SQLite's count of deferred violations to zero. The count can be negative, because a new parent row also subtracts children
+    /// that had no parent before the transaction. <see cref="HasForeignKeyViolation"/> does not show that, but COMMIT fails.
+    /// </summary>
+    public void ResetForeignKeyViolations()
+    {
+        // SQLite applies this PRAGMA when it compiles it. Running it would only make all other statements compile again.
+        using var statement = CreateInternal("PRAGMA defer_foreign_keys = OFF");
+        _ = statement.Handle;
+    }
+
     /// <summary>The bytes of memory that the loaded schema uses.</summary>
     public int SchemaBytes => ReadStatus(StatusSchemaUsed);
 

@@ -666,6 +666,26 @@ public sealed class TransactionTests
         await cluster.CheckAsync();
     }
 
+    [ScenarioTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Acknowledged_repair_of_deferred_foreign_keys_is_not_lost(bool isConcurrent)
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        Done(await ExecAsync(cluster, 0, "CREATE TABLE p(id INTEGER PRIMARY KEY)"));
+        Done(await ExecAsync(cluster, 0, "CREATE TABLE c(p REFERENCES p(id) DEFERRABLE INITIALLY DEFERRED)"));
+        Statement[] orphan = [ScenarioCluster.Sql("PRAGMA foreign_keys = OFF"), ScenarioCluster.Sql("INSERT INTO c VALUES (7)")];
+        Done(await cluster[0].WriteAsync("main", orphan, true, null, default));
+
+        using var held = await BeginAsync(cluster[0], isConcurrent ? TransactionMode.Concurrent : TransactionMode.Immediate);
+        await RunAsync(held, "INSERT INTO c VALUES (7)");
+        await RunAsync(held, "INSERT INTO p VALUES (7)");
+        Done(await held.CommitAsync(_limit, default));
+
+        await cluster.CheckAsync();
+        (await RowsAsync(cluster, 2, "SELECT id FROM p JOIN c ON p = id")).Should().Equal("7", "7");
+    }
+
     [Scenario]
     public async Task Only_transactions_on_the_master_can_change_the_schema()
     {

@@ -295,6 +295,9 @@ internal sealed class WriteExecutor(
             if (!connection.HasForeignKeyViolation)
             {
                 statements.DropTemporarySchema();
+
+                // A negative count would hide a violation of the next write, or fail the COMMIT after the writes were acknowledged.
+                connection.ResetForeignKeyViolations();
                 return null;
             }
 

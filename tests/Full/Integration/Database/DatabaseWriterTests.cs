@@ -191,6 +191,29 @@ public sealed class DatabaseWriterTests : IDisposable
         _database.Value("SELECT group_concat(a) FROM t").Text.Should().Be("1");
     }
 
+    // SQLite 3.53.4 would refuse the commit; see findings/sqlite-commit-refuses-repaired-keys.sh.
+    [Theory]
+    [InlineData("INSERT INTO c VALUES (7)", "INSERT INTO p VALUES (7)")]
+    [InlineData("INSERT INTO c VALUES (8)", "DELETE FROM c WHERE p = 1", "INSERT INTO p VALUES (7), (8)")]
+    [InlineData("UPDATE p SET id = 7", "DELETE FROM c WHERE p = 1")]
+    public void Write_that_gives_old_orphans_a_parent_commits_and_hides_no_later_violation(params string[] repair)
+    {
+        _database.Do("CREATE TABLE p(id INTEGER PRIMARY KEY)", "CREATE TABLE c(p REFERENCES p DEFERRABLE INITIALLY DEFERRED)");
+        _database.Do("INSERT INTO p VALUES (1)");
+        _database.Writer.Begin(_database.NextEntry());
+        Execute(0, "PRAGMA foreign_keys = OFF", "INSERT INTO c VALUES (1), (7), (7), (7)").Should().BeOfType<WriteOutcome.Succeeded>();
+
+        Execute(1, repair).Should().BeOfType<WriteOutcome.Succeeded>();
+        Execute(2, "INSERT INTO c VALUES (9)").Should().BeOfType<WriteOutcome.Failed>();
+        _database.Writer.Commit();
+
+        _database.Value("SELECT count(*) FROM p WHERE id = 7").Integer.Should().Be(1);
+        _database.Value("SELECT count(*) FROM c WHERE p NOT IN (SELECT id FROM p)").Integer.Should().Be(0);
+
+        WriteOutcome Execute(int ordinal, params string[] texts) =>
+            _database.Writer.Execute(_database.Transaction([.. texts.Select(sql => Sql(sql))]), ordinal, _all, Timeout.InfiniteTimeSpan);
+    }
+
     [Fact]
     public void Deferred_foreign_key_violation_fails_only_its_own_write()
     {

@@ -68,6 +68,8 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
         "BEGIN; PRAGMA defer_foreign_keys=ON; PRAGMA defer_foreign_keys; COMMIT; PRAGMA defer_foreign_keys",
         "SAVEPOINT a; INSERT INTO late VALUES (2); RELEASE a; INSERT INTO parent VALUES (2); RELEASE a; ROLLBACK; SELECT * FROM late",
         "BEGIN; INSERT INTO late VALUES (3); SAVEPOINT b; COMMIT; INSERT INTO parent VALUES (3); ROLLBACK TO b; COMMIT; ROLLBACK",
+        "PRAGMA foreign_keys=OFF; INSERT INTO late VALUES (4); PRAGMA foreign_keys=ON; "
+            + "BEGIN; INSERT INTO late VALUES (4); INSERT INTO parent VALUES (4); COMMIT; SELECT * FROM late",
         "BEGIN; PRAGMA legacy_alter_table=ON; COMMIT; PRAGMA legacy_alter_table",
         .. "0x1 1.0 1e0 +2 0.5 -1 256 0x100 0x80000001 4294967297 '1x' 'x1' full"
             .Split(' ')
@@ -197,6 +199,13 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
         result.GetProperty("error").GetProperty("code").GetString().Should().Be("SQLITE_READONLY");
     }
 
+    /// <summary>SQLite refuses a commit that has resolved more violations than it has caused. DistDb accepts it (docs/sql.md).</summary>
+    private static bool IsCommitRefusedWithoutViolation(SqliteConnection sqlite, string sql, string result) =>
+        sql.Split(' ')[0] is "COMMIT" or "END" or "RELEASE"
+        && result.Contains("FOREIGN KEY", StringComparison.Ordinal)
+        && SQLitePCL.raw.sqlite3_db_status(sqlite.Handle, SQLitePCL.raw.SQLITE_DBSTATUS_DEFERRED_FKS, out var violations, out _, 0) == 0
+        && violations == 0;
+
     /// <param name="kind">The client.</param>
     /// <param name="database">A new database.</param>
     /// <param name="script">Gets a function that says whether SQLite is outside of a transaction.</param>
@@ -210,6 +219,12 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
         {
             var isQueryOnly = await theirs.ExecuteAsync("PRAGMA query_only") == "1";
             var (expected, actual) = (await theirs.ExecuteAsync(sql), await ours.ExecuteAsync(sql));
+            if (IsCommitRefusedWithoutViolation(sqlite, sql, expected))
+            {
+                await theirs.ExecuteAsync("PRAGMA defer_foreign_keys = OFF");
+                expected = await theirs.ExecuteAsync(sql);
+            }
+
             before.Add($"{sql}: {expected}");
             var context = string.Join('\n', before.TakeLast(25));
             if (expected.StartsWith(SessionClient.Error, StringComparison.Ordinal))
