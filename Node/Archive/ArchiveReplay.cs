@@ -242,14 +242,24 @@ internal sealed class ArchiveReplay : IDisposable
                 _ = writer.Apply(batch.Writes[i], i, collectRows: false);
                 return writer.TransactionLost;
             });
-            if (lost < 0)
+            if (lost >= 0)
+            {
+                writer.Rollback();
+                ordinals.RemoveAt(lost);
+                continue;
+            }
+
+            try
             {
                 writer.Commit();
                 return true;
             }
-
-            writer.Rollback();
-            ordinals.RemoveAt(lost);
+            catch (StorageFailedException e) when (e.IsInternalError && ordinals.Count > 0)
+            {
+                // A virtual table has rejected the commit. The nodes have then applied the entry without its writes.
+                writer.Rollback();
+                ordinals.Clear();
+            }
         }
     }
 

@@ -414,6 +414,24 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public async Task Entry_whose_commit_an_extension_has_rejected_is_replayed_without_its_writes()
+    {
+        await TestModule.CompileAsync(Place("extensions"));
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        Record(default, Command("main", "CREATE VIRTUAL TABLE f USING tally"), overruled: 77);
+        Statement[] rejected = [TestDatabase.Sql("INSERT INTO t VALUES (1), (2)"), TestDatabase.Sql("INSERT INTO f VALUES (-1)")];
+        Record(default, Command("main", "") with { Statements = rejected, IsTransaction = true }, overruled: 78);
+        Record(default, Command("main", "INSERT INTO t VALUES (3)"), overruled: 79);
+        _archiver.Sweep(isLast: true);
+        var (path, extensions) = (Path.Combine(Place("made"), "rebuilt"), SqliteExtensions.Read(Place("extensions")));
+
+        PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, path, extensions, null, null, default);
+
+        Rows(path).Should().Be(1);
+    }
+
+    [Fact]
     public void Invalid_backups_and_archives_are_rejected()
     {
         Sql("main", "CREATE TABLE t(a)");
