@@ -117,7 +117,8 @@ internal sealed class FuzzRun : IDisposable
             var request = FuzzRequests.At(_options.Seed, _options.First + position);
             var started = Stopwatch.GetTimestamp();
             var finding = request.IsRaw ? await SendRawAsync(request) : await SendAsync(request);
-            if (_options.ChecksTime && Stopwatch.GetElapsedTime(started).TotalSeconds is > TimeLimitSeconds + 1 and var seconds)
+            var seconds = Stopwatch.GetElapsedTime(started).TotalSeconds;
+            if (_options.ChecksTime && await IsLateAsync(request, seconds))
             {
                 finding ??= $"it took {seconds:F1} s";
             }
@@ -142,6 +143,15 @@ internal sealed class FuzzRun : IDisposable
             }
         }
     }
+
+    /// <summary>A follower may take twice the time limit, because it executes a long write after the leader (docs/sql.md).</summary>
+    private async Task<bool> IsLateAsync(FuzzRequest request, double seconds) =>
+        seconds switch
+        {
+            <= TimeLimitSeconds + 1 => false,
+            > (2 * TimeLimitSeconds) + 1 => true,
+            _ => (await _cluster[request.Node].StatusAsync())?.GetProperty("raft_role").GetString() != "follower",
+        };
 
     private async Task<string?> SendAsync(FuzzRequest request)
     {
