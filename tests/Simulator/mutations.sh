@@ -49,6 +49,7 @@ mutate skipped-entries-forgotten Replication/Writes/CopyInstaller.cs 'entries.Tr
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'
 
 # Broken rules where two features meet.
+mutate violations-not-reset Database/Writes/WriteExecutor.cs 'connection.ResetForeignKeyViolations();' ''
 mutate offline-ignores-schema Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' 'false'
 mutate offline-ignores-results Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' \
   'FindDifference(results[i]) is { Length: 0 } difference'

@@ -42,11 +42,16 @@ internal sealed class LedgerWorkload : Workload
     }
 
     public override IReadOnlyList<string> Schema =>
-        ["CREATE TABLE ledger(number INTEGER NOT NULL)", "CREATE TABLE names(name PRIMARY KEY) WITHOUT ROWID"];
+        [
+            "CREATE TABLE ledger(number INTEGER NOT NULL)",
+            "CREATE TABLE names(name PRIMARY KEY) WITHOUT ROWID",
+            "CREATE TABLE family(id INTEGER UNIQUE, parent REFERENCES family(id) DEFERRABLE INITIALLY DEFERRED)",
+        ];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>
         [
             RepeatAsync(WriteAsync, 0.2, stop),
+            RepeatAsync(AdoptOrphanAsync, 2, stop),
             RepeatAsync(QueueAsync, 1, stop),
             RepeatAsync(WriteOfflineAsync, 0.3, stop),
             RepeatAsync(() => ResolveConflictsAsync(_database, Retries), 2, stop),
@@ -102,6 +107,19 @@ internal sealed class LedgerWorkload : Workload
     {
         var (number, write) = Draw();
         _outcomes[number] = OutcomeOf(await (Random.Next(2) == 0 ? SendWithKeyAsync(write) : SendAsync(write)));
+    }
+
+    /// <summary>
+    /// Writes a number together with the parent of an old and a new orphan. SQLite's count of violated foreign keys is then negative, which
+    /// must not fail the commit of this write or of the others in its entry.
+    /// </summary>
+    private async Task AdoptOrphanAsync()
+    {
+        var number = Cluster.NextNumber();
+        var orphan = $"INSERT INTO family(parent) VALUES ({number})";
+        await SendAsync(RandomCluster.Write(_database, "PRAGMA foreign_keys = OFF", orphan));
+        string[] adoption = [orphan, $"INSERT INTO family(id) VALUES ({number})", $"INSERT INTO ledger VALUES ({number})"];
+        _outcomes[number] = OutcomeOf(await SendAsync(RandomCluster.Write(_database, adoption)));
     }
 
     /// <summary>Sends several writes to one node without waiting in between.</summary>
