@@ -238,6 +238,42 @@ public sealed class HealingTests
     }
 
     [Scenario]
+    public async Task A_node_catches_up_after_a_power_failure_at_any_sync_of_a_snapshot()
+    {
+        await using var cluster = await StartAsync();
+        var machine = cluster.Machines[2];
+        machine.Disk.Synced = new(machine.Folder.Path);
+        machine.Disk.SyncAll();
+        var (round, hasCrashed) = (0, true);
+        while (hasCrashed)
+        {
+            await cluster.StopAsync(2);
+            await OutrunAsync(cluster);
+            var chunks = cluster.Network.Hold(letter => letter.Message is SnapshotChunk);
+            await cluster.StartAsync(2);
+            await cluster.UntilAsync(() => chunks.Count > 0, "the snapshot is made");
+
+            // Each sync counts twice: before and after it takes effect.
+            machine.KillAtSync((2 * round++) + 1, losesPower: true);
+            chunks.Release();
+            await cluster.UntilAsync(
+                () => machine.Node is null or { Readiness.IsReady: true, Monitor.View.Repair: null },
+                "node 2 has crashed or caught up"
+            );
+            machine.KillAtSync(count: null);
+            hasCrashed = machine.Node is null;
+            await cluster.CrashAsync(2);
+
+            await cluster.StartAsync(2);
+
+            await RequireHealedAsync(cluster, "a", 50 * round);
+            cluster.QuarantineFiles(2).Should().BeEmpty("a crash must not look like damage");
+        }
+
+        round.Should().BeGreaterThan(10, "an installation has that many syncs");
+    }
+
+    [Scenario]
     public async Task A_choice_covers_the_writes_that_the_leader_executes_before_it_learns_of_it()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);

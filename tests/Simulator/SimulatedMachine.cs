@@ -9,7 +9,7 @@ namespace DistDb.Tests.Simulator;
 internal sealed class SimulatedMachine : IDisposable
 {
     private readonly SimulatedCluster _cluster;
-    private (int SyncCount, bool LosesPower)? _doom;
+    private (int SyncCount, bool LosesPower, string FirstFile)? _doom;
 
     // Completes when the current process has opened its files, or has failed to.
     private Task _starting = Task.CompletedTask;
@@ -130,7 +130,9 @@ internal sealed class SimulatedMachine : IDisposable
     /// <summary>Kills this or the next process just before or after one of its next syncs.</summary>
     /// <param name="count">Counts the moments before and after each sync, from 1; null to cancel an earlier call.</param>
     /// <param name="losesPower">See <see cref="Kill"/>.</param>
-    public void KillAtSync(int? count, bool losesPower = false) => _doom = count is null ? null : (count.Value, losesPower);
+    /// <param name="firstFile">The count begins at the first sync of a file whose name starts with this.</param>
+    public void KillAtSync(int? count, bool losesPower = false, string firstFile = "") =>
+        _doom = count is null ? null : (count.Value, losesPower, firstFile);
 
     /// <summary>Lets the files of a stopped node be changed, and takes the result as synced.</summary>
     public async Task ChangeFilesAsync(Action change)
@@ -150,12 +152,16 @@ internal sealed class SimulatedMachine : IDisposable
 
     private void CountSync(string path)
     {
-        if (Process is null || _doom is not var (count, losesPower))
+        if (
+            Process is null
+            || _doom is not var (count, losesPower, firstFile)
+            || !Path.GetFileName(path).StartsWith(firstFile, StringComparison.Ordinal)
+        )
         {
             return;
         }
 
-        _doom = (count - 1, losesPower);
+        _doom = (count - 1, losesPower, "");
         if (count == 1)
         {
             _cluster.Timeline.Add($"node {Id}", $"syncs {path}");

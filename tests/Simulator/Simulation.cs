@@ -87,6 +87,8 @@ internal sealed class Simulation
                 FaultsAsync,
                 LagAsync,
                 LagAsync,
+                OutrunAsync,
+                OutrunAsync,
                 LoseDonorAsync,
                 DamageAsync,
                 DamageAsync,
@@ -186,6 +188,36 @@ internal sealed class Simulation
     }
 
     /// <summary>
+    /// A node misses so many writes that it needs a snapshot, and something goes wrong with that. The clients alone rarely write enough.
+    /// </summary>
+    private async Task OutrunAsync()
+    {
+        var tail = _cluster.Settings.Replication.Log.TailEntriesMax;
+        if (_cluster.Voters.Count < 3 || tail > 100)
+        {
+            await LagAsync();
+            return;
+        }
+
+        Announce("A round with a snapshot begins.");
+        var voters = Random.Shuffled(_cluster.Voters);
+        var missed = _cluster.Running.Max(node => node.Monitor.View.LastLogIndex).Next;
+        voters[0].Kill();
+
+        // The count is limited, because a node may have reasons to keep its log.
+        for (var count = 0; count < 20 + tail && _cluster.Running.Any(node => node.Monitor.View.FirstLogIndex <= missed); count++)
+        {
+            await WithinAsync(WriteAllAsync(_ => true), "the others have written each database", _recoveryMax);
+        }
+
+        await (
+            Random.Next(3) == 0
+                ? TemptLaggingAsync(voters)
+                : RequireProgressAsync(excluded: await InterruptAsync(voters[0], others: voters[1..]), needed: voters[0])
+        );
+    }
+
+    /// <summary>
     /// A node that still lacks databases is needed for a majority, and then another node of that majority loses its disk. The nodes that
     /// were away must be able to replace it.
     /// </summary>
@@ -229,12 +261,12 @@ internal sealed class Simulation
         await _nemesis.HealAsync(voters[1..]);
         await WithinAsync(WriteAllAsync(voters[1..].Contains), "the others are up to date", _recoveryMax);
         await _damage.ChangeAsync(voters[1], database);
-        if (Random.Next(2) == 0)
+        if (Random.Next(4) > 0)
         {
             voters[2].Kill();
         }
 
-        await _nemesis.HealAsync(Random.Pick(voters[..2], voters[1..]));
+        await _nemesis.HealAsync(Random.Next(4) > 0 ? voters[..2] : voters[1..]);
         await _cluster.PauseAsync(3);
         await _nemesis.HealAsync(_cluster.Members);
         await WithoutPauseAsync(WriteAllAsync(_ => true, except: [database]), "the other databases are written");
@@ -292,15 +324,20 @@ internal sealed class Simulation
             await _cluster.PauseAsync(0.1);
         }
 
-        if (chunks.Matched is [var chunk, ..] && others.Length > 1 && Random.Next(3) == 0)
+        if (chunks.Matched is [var chunk, ..] && others.Length > 1 && Random.Next(2) == 0)
         {
             _nemesis.Report("kill of a snapshot's sender", _cluster.Machines[chunk.From]);
             _cluster.Machines[chunk.From].Kill();
             return _cluster.Machines[chunk.From];
         }
 
+        // Catching up has some fifty syncs. Few kills would hit the ten after the marker file, in which the files and the log disagree.
+        var isOfCluster =
+            _cluster.Network.Sent.LastOrDefault(letter => letter.To == machine.Id && letter.Message is SnapshotOffer) is
+            { Message: SnapshotOffer { Database: DatabaseName.Cluster } };
+        var (firstFile, countMax) = isOfCluster ? Random.Pick(("", 120), ("installing", 25)) : ("", 30);
         _nemesis.Report("kill during an installation", machine);
-        machine.KillAtSync(Random.Next(1, 30), losesPower: Random.Next(2) == 0);
+        machine.KillAtSync(Random.Next(1, countMax), losesPower: Random.Next(2) == 0, firstFile);
         chunks.Release();
         await _cluster.PauseAsync(1);
         return null;
