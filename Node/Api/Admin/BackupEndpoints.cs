@@ -13,6 +13,7 @@ using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Transfers;
 using DistDb.Node.Replication.Writes;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Net.Http.Headers;
 
@@ -281,7 +282,7 @@ internal sealed class BackupEndpoints(
             return await handle(folder).ConfigureAwait(false);
         }
         catch (Exception e)
-            when (e is StorageFailedException or (IOException and not BadHttpRequestException)
+            when (e is StorageFailedException or (IOException and not (BadHttpRequestException or ConnectionResetException))
                 && !context.Response.HasStarted
                 && !context.RequestAborted.IsCancellationRequested
             )

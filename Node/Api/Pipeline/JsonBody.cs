@@ -30,9 +30,9 @@ internal static class JsonBody
                 .ReadAsync(context, timeout, RequestBody.OpenMemory(context), body => body.ToArray())
                 .ConfigureAwait(false);
         }
-        catch (BadHttpRequestException e)
+        catch (BadHttpRequestException e) when (e.StatusCode == StatusCodes.Status413PayloadTooLarge)
         {
-            throw new RequestRejectedException(Problem.BodyUnreadable(e, "this address"));
+            throw new RequestRejectedException(Problem.BodyTooLarge("this address"));
         }
 
         if (bytes.Length == 0 && ifEmpty is not null)

@@ -96,11 +96,10 @@ internal static class Problem
         new(FailureCode.TooLarge, $"The request body exceeds the limit of {limit}. Nothing was done; send smaller requests.");
 
     /// <summary>The error if a request's body could not be read.</summary>
-    /// <param name="limit">The name of the limit, for bodies that are too large.</param>
-    public static Failure BodyUnreadable(BadHttpRequestException exception, string limit) =>
+    public static Failure BodyUnreadable(BadHttpRequestException exception) =>
         exception.StatusCode switch
         {
-            StatusCodes.Status413PayloadTooLarge => BodyTooLarge(limit),
+            StatusCodes.Status413PayloadTooLarge => BodyTooLarge(RequestErrors.BodyLimit),
             StatusCodes.Status408RequestTimeout => new(
                 FailureCode.Timeout,
                 "The request body arrived too slowly. Nothing was done; send it again."

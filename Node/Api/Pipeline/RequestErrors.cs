@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
+using Microsoft.AspNetCore.Connections.Features;
 
 namespace DistDb.Node.Api.Pipeline;
 
@@ -24,6 +25,11 @@ internal static partial class RequestErrors
         catch (Exception e) when (FailureOf(e) is { } expected && (expected.Code != FailureCode.DiskFull || !context.Response.HasStarted))
         {
             failure = expected;
+            if (e is BadHttpRequestException { StatusCode: StatusCodes.Status400BadRequest })
+            {
+                // After a body that ended early, Kestrel 10.0 would look for a next request, fail, and log a warning with a stack trace.
+                context.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+            }
         }
         catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
         {
@@ -44,7 +50,7 @@ internal static partial class RequestErrors
         exception switch
         {
             RequestRejectedException rejected => rejected.Failure,
-            BadHttpRequestException bad => Problem.BodyUnreadable(bad, BodyLimit),
+            BadHttpRequestException bad => Problem.BodyUnreadable(bad),
             _ => DiskFullException.Find(exception) is { } refusal ? SqliteErrors.DiskFull(refusal) : null,
         };
 

@@ -58,26 +58,32 @@ public sealed class GracefulStopTests(ITestOutputHelper output)
         (await Task.WhenAll(requests)).Should().OnlyContain(a => a.Code == "no_quorum" && a.Detail.Contains("is stopping"));
     }
 
-    [Fact]
-    public async Task Clients_that_reset_their_connections_cause_no_errors_in_the_log()
+    [Theory]
+    [InlineData("/query", true)]
+    [InlineData("/query", false)]
+    [InlineData("/v2/pipeline", false)]
+    [InlineData("/cluster/promote", false)]
+    [InlineData("/restore/shop", true)]
+    public async Task Clients_that_disconnect_within_a_body_cause_no_errors_in_the_log(string path, bool resets)
     {
         await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
         var node = cluster.Master;
         for (var i = 0; i < 200; i++)
         {
-            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { LingerState = new(enable: true, seconds: 0) };
+            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { LingerState = new(enable: resets, seconds: 0) };
             await socket.ConnectAsync(node.Address.Host, node.Address.Port);
             await socket.SendAsync(
-                "POST /query HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n"u8.ToArray()
+                Encoding.ASCII.GetBytes($"POST {path} HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n")
             );
 
             // The node has begun to read the body.
             (await socket.ReceiveAsync(new byte[100])).Should().BePositive();
+            await socket.SendAsync(new byte[i % 2]);
         }
 
         (await node.StopAsync()).Should().Be(0);
 
-        node.Log.Should().NotContain("Exception");
+        node.Log.Should().NotContain("Exception").And.NotContain("[804]", "the disk has not failed");
     }
 
     /// <summary>
