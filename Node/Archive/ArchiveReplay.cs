@@ -232,14 +232,61 @@ internal sealed class ArchiveReplay : IDisposable
             return true;
         }
 
-        // Apply the effects that a majority observed. If a write makes SQLite roll back the whole transaction, start the entry again
-        // without that write.
+        // In entries of old versions, which wrote several databases, the difference may have been in another one.
+        var isComparable = ordinals.Count == batch.Writes.Count;
+        var difference = ApplyOverruled(batch, context, ordinals, writer);
+        if (isComparable && difference != archived.Overruled && !HadOutdatedLeader(archived, batch))
+        {
+            // Without an extension, for example, one write would fail unnoticed, and the others be committed although the nodes did not.
+            throw new ReplayMismatchException(
+                "A majority of the nodes had overruled the leader's result, and this result is not theirs.",
+                context.Index,
+                ordinal: 0,
+                archived.Overruled.Value
+            );
+        }
+
+        return true;
+    }
+
+    /// <summary>
+    /// Whether an entry was overruled because the leader's file lacked earlier ones. The nodes have then compared no effects, but the last
+    /// entry of their files. A backup does not tell which one that was, so all are tried.
+    /// </summary>
+    private static bool HadOutdatedLeader(ArchivedEntry archived, WriteBatch batch)
+    {
+        for (var index = archived.Entry.Index.Value - 1; index > batch.Previous; index--)
+        {
+            if (EffectDigest.OfPosition(index) == archived.Overruled)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Commits writes with the effects that they have here, regardless of those that the leader recorded.</summary>
+    /// <returns>The <see cref="EffectDigest"/> of the first difference, which is what the nodes vote on; null if there is none.</returns>
+    private static ulong? ApplyOverruled(WriteBatch batch, EntryContext context, List<int> ordinals, DatabaseWriter writer)
+    {
+        ulong? difference = null;
+
+        // If a write makes SQLite roll back the whole transaction, start the entry again without that write.
         while (true)
         {
             writer.Begin(context);
             var lost = ordinals.FindIndex(i =>
             {
-                _ = writer.Apply(batch.Writes[i], i, collectRows: false);
+                try
+                {
+                    writer.Replay(batch.Writes[i], i, collectRows: false);
+                }
+                catch (ReplayMismatchException e)
+                {
+                    difference ??= e.Effect;
+                }
+
                 return writer.TransactionLost;
             });
             if (lost >= 0)
@@ -252,11 +299,12 @@ internal sealed class ArchiveReplay : IDisposable
             try
             {
                 writer.Commit();
-                return true;
+                return difference;
             }
             catch (StorageFailedException e) when (e.IsInternalError && ordinals.Count > 0)
             {
                 // A virtual table has rejected the commit. The nodes have then applied the entry without its writes.
+                difference ??= EffectDigest.OfRejectedCommit(e.SqliteCode);
                 writer.Rollback();
                 ordinals.Clear();
             }

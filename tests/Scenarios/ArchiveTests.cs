@@ -2,6 +2,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;
 
@@ -74,6 +75,38 @@ public sealed class ArchiveTests : IDisposable
             var outcome = await pool.QueryAsync(ScenarioCluster.Sql("SELECT count(*) FROM w"), new(TimeSpan.FromMinutes(1)), default);
             return outcome.Should().BeOfType<ReadOutcome.RowsRead>().Subject.Rows.Rows[0][0].Integer;
         }
+    }
+
+    [ScenarioTheory]
+    [InlineData("UPDATE t SET n = 7", "7")]
+    [InlineData("INSERT INTO t(rowid, n) VALUES (1, 7)", "0")]
+    [InlineData("INSERT OR ROLLBACK INTO t(rowid, n) VALUES (1, 7)", "0")]
+    public async Task A_restore_has_the_result_with_which_the_nodes_overruled_their_leader(string write, string expected)
+    {
+        var archiving = ScenarioCluster.Options.Log with { Archive = new(Folder, TimeSpan.FromMilliseconds(100)) };
+        await using var cluster = await ScenarioCluster.StartAsync(node =>
+            node == 1 ? ScenarioCluster.Options with { Log = archiving } : ScenarioCluster.Options
+        );
+        await TenantCluster.CreateAsync(cluster, "a");
+        await cluster[1].Backups.BackUpAsync("a", isStrong: true, _place.FullName, default);
+        await cluster.SettleAsync();
+        await cluster.StopAsync(0);
+        cluster.Tamper(0, "DELETE FROM t", "a");
+        await cluster.StartAsync(0);
+        await cluster.ElectAsync(0);
+        await cluster[1].WriteAsync("a", [ScenarioCluster.Sql(write)], false, null, default);
+        var last = cluster[1].Monitor.View.LastLogIndex;
+        await cluster.UntilAsync(
+            () => cluster.QuarantineFiles(0).Length > 0 && cluster[1].Monitor.View.ArchivedIndex >= last,
+            "the entry is overruled and archived"
+        );
+        var (backup, path) = (DatabaseFile.PathIn(_place.FullName, "a"), DatabaseFile.PathIn(_place.FullName, "restored"));
+
+        var report = PointInTime.Rebuild(backup, [Folder], PointInTimeTarget.Last, path, SqliteExtensions.None, null, null, default);
+
+        report.Results.Single().EntryCount.Should().Be(1);
+        using var restored = PlainSqlite.Open(path);
+        PlainSqlite.Texts(restored, "SELECT CAST(n AS TEXT) FROM t").Should().Equal(expected);
     }
 
     private static async Task InsertAsync(ScenarioCluster cluster, string prefix, int count)

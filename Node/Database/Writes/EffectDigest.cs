@@ -16,6 +16,9 @@ internal static class EffectDigest
 
     public static ulong Of(int ordinal, Failure failure) => Of(ordinal, (byte)failure.Code, failure.SqliteCode ?? 0, 0);
 
+    /// <summary>The digest of an entry whose commit SQLite has rejected with this extended result code.</summary>
+    public static ulong OfRejectedCommit(int? sqliteCode) => Of(ordinal: 0, (byte)FailureCode.SqlError, sqliteCode ?? 0, 0);
+
     /// <summary>The digest of a file that is at another entry than the leader's was.</summary>
     public static ulong OfPosition(long index) => Of(ordinal: -1, Done, index, 0);
 

@@ -128,7 +128,7 @@ internal sealed class EntryTransaction
                 $"Entry {Context.Index} cannot be committed to {Writer.Path}: {e.Reason}.",
                 Context.Index,
                 ordinal: 0,
-                EffectDigest.Of(0, failure)
+                EffectDigest.OfRejectedCommit(e.SqliteCode)
             )
             {
                 CommitFailure = failure,

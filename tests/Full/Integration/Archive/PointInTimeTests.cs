@@ -392,20 +392,24 @@ public sealed class PointInTimeTests : IDisposable
         Rows(Directory.GetFiles(Place("all")).Single()).Should().Be(1);
     }
 
-    [Fact]
-    public void Overruled_entries_are_replayed_with_the_result_of_the_majority()
+    [Theory]
+    [InlineData(null)]
+    [InlineData(77UL)]
+    public void Overruled_entries_are_replayed_with_the_result_of_the_majority_and_no_other(ulong? otherResult)
     {
         Sql("main", "CREATE TABLE t(a UNIQUE)");
         var backup = BackUp("main");
         Sql("main", "INSERT INTO t VALUES (1)");
-        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (2)"), overruled: 77);
-        Record(new(1, 9), Command("main", "INSERT INTO t VALUES (1)"), overruled: 78);
-        Record(new(1, 3), Command("main", "INSERT OR ROLLBACK INTO t VALUES (1)"), overruled: 79);
+        var duplicate = EffectDigest.Of(0, new Failure(FailureCode.Constraint, "", SQLitePCL.raw.SQLITE_CONSTRAINT_UNIQUE));
+        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (2)"), overruled: EffectDigest.Of(0, new WriteEffect(1, 2)));
+        Record(default, Command("main", "UPDATE t SET a = a"), overruled: EffectDigest.OfPosition(_log.LastIndex.Value));
+        Record(new(1, 9), Command("main", "INSERT INTO t VALUES (1)"), overruled: duplicate);
+        Record(new(1, 3), Command("main", "INSERT OR ROLLBACK INTO t VALUES (1)"), overruled: duplicate);
         var told = _log.LastIndex.Value;
         _archiver.Sweep(isLast: true);
         Rows(Rebuild(backup, PointInTimeTarget.At(told)).Path).Should().Be(2);
 
-        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (3)"), overruled: null);
+        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (3)"), overruled: otherResult);
         _archiver.Sweep(isLast: true);
         Refusal(backup, PointInTimeTarget.Last)
             .Should()
@@ -419,10 +423,11 @@ public sealed class PointInTimeTests : IDisposable
         await TestModule.CompileAsync(Place("extensions"));
         Sql("main", "CREATE TABLE t(a)");
         var backup = BackUp("main");
-        Record(default, Command("main", "CREATE VIRTUAL TABLE f USING tally"), overruled: 77);
-        Statement[] rejected = [TestDatabase.Sql("INSERT INTO t VALUES (1), (2)"), TestDatabase.Sql("INSERT INTO f VALUES (-1)")];
-        Record(default, Command("main", "") with { Statements = rejected, IsTransaction = true }, overruled: 78);
-        Record(default, Command("main", "INSERT INTO t VALUES (3)"), overruled: 79);
+        Record(default, Command("main", "CREATE VIRTUAL TABLE f USING tally"), overruled: null);
+        Statement[] rejected = [TestDatabase.Sql("INSERT INTO f VALUES (-1)"), TestDatabase.Sql("INSERT INTO t VALUES (1), (2)")];
+        var refusal = EffectDigest.OfRejectedCommit(SQLitePCL.raw.SQLITE_ERROR);
+        Record(new(3, 2), Command("main", "") with { Statements = rejected, IsTransaction = true }, overruled: refusal);
+        Record(new(1, 1), Command("main", "INSERT INTO t VALUES (3)"), overruled: null);
         _archiver.Sweep(isLast: true);
         var (path, extensions) = (Path.Combine(Place("made"), "rebuilt"), SqliteExtensions.Read(Place("extensions")));
 
