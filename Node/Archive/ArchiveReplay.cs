@@ -17,6 +17,17 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Entries between checkpoints, without which SQLite's write-ahead log would grow without limit.</summary>
     private const int CheckpointEntries = 1000;
 
+    /// <summary>Parts of SQLite's and the authorizer's errors for what an extension can add. They have no codes of their own.</summary>
+    private static readonly string[] _extensionErrors =
+    [
+        "no such module",
+        "no such function",
+        "unknown function",
+        "no such collation",
+        "no such tokenizer",
+        "(--extensions)",
+    ];
+
     private readonly string _name;
     private readonly string _path;
     private readonly long _backupIndex;
@@ -237,9 +248,9 @@ internal sealed class ArchiveReplay : IDisposable
         var difference = ApplyOverruled(batch, context, ordinals, writer);
         if (isComparable && difference != archived.Overruled && !HadOutdatedLeader(archived, batch))
         {
-            // Without an extension, for example, one write would fail unnoticed, and the others be committed although the nodes did not.
+            // Another version of an extension, for example, may accept a commit that it has rejected on the nodes.
             throw new ReplayMismatchException(
-                "A majority of the nodes had overruled the leader's result, and this result is not theirs.",
+                "The nodes had overruled the leader's result, and this result is not theirs.",
                 context.Index,
                 ordinal: 0,
                 archived.Overruled.Value
@@ -282,7 +293,7 @@ internal sealed class ArchiveReplay : IDisposable
                 {
                     writer.Replay(batch.Writes[i], i, collectRows: false);
                 }
-                catch (ReplayMismatchException e)
+                catch (ReplayMismatchException e) when (!LacksExtension(e))
                 {
                     difference ??= e.Effect;
                 }
@@ -310,6 +321,13 @@ internal sealed class ArchiveReplay : IDisposable
             }
         }
     }
+
+    /// <summary>
+    /// The digest cannot show this: it covers only the first difference, and a rejected commit has the same error code. The write would
+    /// fail unnoticed, and the others of its entry be committed although the nodes have dropped them.
+    /// </summary>
+    private static bool LacksExtension(ReplayMismatchException mismatch) =>
+        _extensionErrors.Any(error => mismatch.Message.Contains(error, StringComparison.Ordinal));
 
     /// <summary>Replaces the database's content by a file, or creates the database from it.</summary>
     private void Load(LoadDatabaseOperation load, EntryContext context)

@@ -436,6 +436,28 @@ public sealed class PointInTimeTests : IDisposable
         Rows(path).Should().Be(1);
     }
 
+    [Theory]
+    [InlineData("INSERT INTO f VALUES (-1)", "no such module")]
+    [InlineData("CREATE VIRTUAL TABLE g USING tally", "are not available")]
+    [InlineData("INSERT INTO t VALUES (tally(1))", "no such function")]
+    [InlineData("CREATE INDEX i ON t(a COLLATE tally)", "no such collation")]
+    public void Missing_extension_is_not_taken_for_a_rejected_commit(string write, string error)
+    {
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        using (var file = new SqliteConnection($"Data Source={backup};Pooling=False"))
+        {
+            file.Open();
+            PlainSqlite.Run(file, "PRAGMA writable_schema = ON");
+            PlainSqlite.Run(file, "INSERT INTO sqlite_schema VALUES ('table', 'f', 'f', 0, 'CREATE VIRTUAL TABLE f USING tally')");
+        }
+
+        Record(default, Command("main", write), overruled: EffectDigest.OfRejectedCommit(SQLitePCL.raw.SQLITE_ERROR));
+        _archiver.Sweep(isLast: true);
+
+        Refusal(backup, PointInTimeTarget.Last).Should().Contain(error).And.Contain("add --extensions");
+    }
+
     [Fact]
     public void Invalid_backups_and_archives_are_rejected()
     {
