@@ -43,6 +43,12 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
 
     /// <summary>The last entry that changed the same file before; 0 if there is none.</summary>
     public long Previous { get; init; }
+
+    /// <summary>
+    /// The <see cref="ProtocolVersion"/> by whose rules the leader has executed it. Each entry names its own, because lanes apply their
+    /// entries independently of the cluster's state, and a restore has no such state.
+    /// </summary>
+    public int Protocol { get; init; } = ProtocolVersion.First;
 }
 
 /// <summary>A write in a batch, with its effect on the leader.</summary>

@@ -10,12 +10,13 @@ namespace DistDb.Node.Commands;
 ///   kind 1   bootstrap
 ///            cluster id: 16 bytes, fingerprint of SQLite: optional text, SchemaPolicy: byte
 ///   kind 2   write batch
-///            time: signed, scope, previous entry: signed, seed: 8 bytes, changes bytes max: signed, has history: bool, [history],
+///            time: signed, scope, previous entry: signed, seed: 8 bytes, changes bytes max: signed,
+///            parts: byte (1 history, 2 remembered, 4 protocol), [protocol: signed], [remembered bytes max: signed], [history],
 ///            count, count x (write, [summary])
 /// scope      lane: text, is exclusive: bool, count, count x other lane: text
 /// history    rows max: signed, age max: signed, count, count x (node: signed, address: text)
 /// summary    operation: text (empty for no summary), table: optional text
-/// write      command, rows affected: signed, last insert id: signed
+/// write      command, rows affected: signed, last insert id: signed, [hash: 8 bytes, from protocol 18 on]
 /// command    origin: signed, incarnation: 8 bytes, sequence: signed, database: text,
 ///            flags: byte (1 transaction, 2 key, 4 operation, 8 client, 16 token, 32 interactive, 64 more, 128 without foreign keys),
 ///            [more: byte (TokenRole, default admin; plus 16 offline)], [key: text], [client: text], [token: text],
@@ -90,6 +91,7 @@ internal static class LogCommandCodec
     private const byte OperationDropWithTokens = 18;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
+    private const byte BatchProtocol = 4;
     private const byte FormPositional = 0;
     private const byte FormNamed = 1;
     private const byte FormCounters = 2;
@@ -660,7 +662,19 @@ internal static class LogCommandCodec
         writer.WriteSigned(batch.Previous);
         writer.WriteFixed64(batch.Seed);
         writer.WriteSigned(batch.ChangesBytesMax);
-        writer.WriteByte((byte)((batch.History is null ? 0 : BatchHistory) | (batch.RememberedBytesMax is null ? 0 : BatchRemembered)));
+        var hasProtocol = batch.Protocol != ProtocolVersion.First;
+        writer.WriteByte(
+            (byte)(
+                (batch.History is null ? 0 : BatchHistory)
+                | (batch.RememberedBytesMax is null ? 0 : BatchRemembered)
+                | (hasProtocol ? BatchProtocol : 0)
+            )
+        );
+        if (hasProtocol)
+        {
+            writer.WriteSigned(batch.Protocol);
+        }
+
         if (batch.RememberedBytesMax is { } rememberedBytesMax)
         {
             writer.WriteSigned(rememberedBytesMax);
@@ -684,6 +698,11 @@ internal static class LogCommandCodec
             WriteCommand(writer, write.Command);
             writer.WriteSigned(write.Effect.RowsAffected);
             writer.WriteSigned(write.Effect.LastInsertId);
+            if (batch.Protocol >= ProtocolVersion.RowHashes)
+            {
+                writer.WriteFixed64(write.Effect.Hash);
+            }
+
             if (batch.History is not null)
             {
                 writer.WriteText(write.Summary?.Operation ?? "");
@@ -724,9 +743,17 @@ internal static class LogCommandCodec
         var seed = reader.ReadFixed64();
         var changesBytesMax = reader.ReadSigned();
         var parts = reader.ReadByte();
-        if (parts > (BatchHistory | BatchRemembered))
+        if (parts > (BatchHistory | BatchRemembered | BatchProtocol))
         {
             throw new InvalidDataException($"a batch has the unknown parts {parts}");
+        }
+
+        var protocol = (parts & BatchProtocol) != 0 ? reader.ReadInt32() : ProtocolVersion.First;
+        if (protocol is < ProtocolVersion.First or > ProtocolVersion.Current)
+        {
+            throw new InvalidDataException(
+                $"Unknown protocol version {protocol} of an entry; it may have been written by a newer version."
+            );
         }
 
         long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
@@ -741,10 +768,12 @@ internal static class LogCommandCodec
         for (var i = 0; i < writes.Length; i++)
         {
             var command = ReadCommand(ref reader, skipsParameters: isForHistory);
-            writes[i] = new(command, new(reader.ReadSigned(), reader.ReadSigned()))
-            {
-                Summary = hasHistory ? ReadSummary(ref reader) : null,
-            };
+            var effect = new WriteEffect(
+                reader.ReadSigned(),
+                reader.ReadSigned(),
+                protocol >= ProtocolVersion.RowHashes ? reader.ReadFixed64() : 0
+            );
+            writes[i] = new(command, effect) { Summary = hasHistory ? ReadSummary(ref reader) : null };
         }
 
         return new(timeMs, seed, writes)
@@ -754,6 +783,7 @@ internal static class LogCommandCodec
             History = history,
             ChangesBytesMax = changesBytesMax,
             RememberedBytesMax = rememberedBytesMax,
+            Protocol = protocol,
         };
     }
 

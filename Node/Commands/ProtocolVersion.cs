@@ -7,14 +7,17 @@ namespace DistDb.Node.Commands;
 internal static class ProtocolVersion
 {
     /// <summary>
-    /// The version of release 0.4. Until that is released, its messages may change. Nodes of 0.3 have version 16 and are rejected, because
-    /// their messages do not identify tokens and databases; their stored log entries are still read.
+    /// The version of release 0.4. Nodes of 0.3 have version 16 and are rejected, because their messages do not identify tokens and
+    /// databases; their stored log entries are still read.
     /// </summary>
     public const int First = 17;
+
+    /// <summary>The version of release 0.5, whose entries have a hash of the rows that each write has changed.</summary>
+    public const int RowHashes = 18;
 
     /// <summary>The oldest version that this node can work with.</summary>
     public const int Oldest = First;
 
     /// <summary>The version of this node.</summary>
-    public const int Current = First;
+    public const int Current = RowHashes;
 }

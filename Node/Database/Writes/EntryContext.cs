@@ -9,15 +9,17 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="ChangesBytesMax">Maximum bytes of changes that each database keeps, 0 for none; null if the entry's changes are not kept
 /// and the limit does not change.</param>
 /// <param name="RememberedBytesMax">A lower limit for the bytes of each database's idempotency keys; null for the usual one.</param>
+/// <param name="Protocol">See <see cref="WriteBatch.Protocol"/>.</param>
 internal readonly record struct EntryContext(
     long Index,
     long TimeMs,
     ulong Seed,
     long? ChangesBytesMax = null,
-    long? RememberedBytesMax = null
+    long? RememberedBytesMax = null,
+    int Protocol = ProtocolVersion.Current
 )
 {
     /// <summary>The context in which the leader has executed a batch, which is now in the log at an index.</summary>
     public static EntryContext Of(long index, WriteBatch batch) =>
-        new(index, batch.TimeMs, batch.Seed, batch.ChangesBytesMax, batch.RememberedBytesMax);
+        new(index, batch.TimeMs, batch.Seed, batch.ChangesBytesMax, batch.RememberedBytesMax, batch.Protocol);
 }

@@ -99,6 +99,7 @@ internal sealed class EntryProposer(
             History = HistorySettingsOf(batch),
             ChangesBytesMax = context.ChangesBytesMax!.Value,
             RememberedBytesMax = context.RememberedBytesMax,
+            Protocol = context.Protocol,
         };
         if (batch.Scope.Lane == DatabaseName.Cluster)
         {
