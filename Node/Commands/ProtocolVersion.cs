@@ -20,4 +20,13 @@ internal static class ProtocolVersion
 
     /// <summary>The version of this node.</summary>
     public const int Current = RowHashes;
+
+    /// <summary>The error for a write that nodes of the previous release would not execute like this node.</summary>
+    /// <param name="feature">What the write uses, as the subject of a sentence.</param>
+    public static Failure RefusalBeforeUpgrade(string feature) =>
+        new(
+            FailureCode.Conflict,
+            $"{feature} is available only after the upgrade of the whole cluster. Nothing was changed; change the statement, or finish "
+                + "the upgrade."
+        );
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Node.Commands;
@@ -109,7 +110,11 @@ internal sealed unsafe class Connection : IDisposable
             SoundexFunction.Register(library, _handle);
             MathFunctions.Register(Sqlite, _handle);
             GeopolyFunctions.Register(library, _handle);
-            Bm25Function.Register(this);
+            if ((Fts5 = Fts5.Of(this)) is not null)
+            {
+                Bm25Function.Register(this, Fts5);
+            }
+
             DecimalFunctions.Register(Sqlite, _handle);
             CounterFunctions.Register(Sqlite, _handle, GCHandle.ToIntPtr(_self));
             RegexpFunction.Register(Sqlite, _handle, GCHandle.ToIntPtr(_self));
@@ -179,6 +184,15 @@ internal sealed unsafe class Connection : IDisposable
 
     public StatementLimits Limit { get; }
 
+    /// <summary>Null if the library lacks FTS5.</summary>
+    public Fts5? Fts5 { get; }
+
+    /// <summary>
+    /// An exception in one of <see cref="ConnectionCallbacks"/>, until <see cref="ThrowIfCallbackFailed"/>. It would end the process if it
+    /// reached SQLite's code.
+    /// </summary>
+    public ExceptionDispatchInfo? CallbackError { get; set; }
+
     /// <summary>The results of <c>last_insert_rowid()</c> and <c>changes()</c> in clients' statements.</summary>
     public CounterFunctions Counters { get; }
 
@@ -211,7 +225,7 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Maximum number of parameters in a statement.</summary>
     public int ParameterCountMax => Sqlite.sqlite3_limit(_handle, LimitVariableNumber, -1);
 
-    /// <summary>On a writer: receives each row that a client's statement changes; null for none.</summary>
+    /// <summary>On a writer: receives each row that is changed; null for none.</summary>
     public ChangeCapture? Capture
     {
         get;
@@ -355,6 +369,13 @@ internal sealed unsafe class Connection : IDisposable
         Limit.Clear();
     }
 
+    /// <summary>Throws the <see cref="CallbackError"/>, if there is one.</summary>
+    public void ThrowIfCallbackFailed()
+    {
+        (var error, CallbackError) = (CallbackError, null);
+        error?.Throw();
+    }
+
     /// <summary>Interrupts running statements. Thread safe.</summary>
     public void Interrupt() => Sqlite.sqlite3_interrupt(_handle);
 
@@ -489,7 +510,11 @@ internal sealed unsafe class Connection : IDisposable
     /// Has SQLite read the schema from the file again. After DDL, ANALYZE or their rollback, its copy in memory may differ from the file,
     /// which can change the plan and the row order of later statements.
     /// </summary>
-    public void ForgetSchema() => RunInternal("PRAGMA writable_schema = RESET");
+    public void ForgetSchema()
+    {
+        RunInternal("PRAGMA writable_schema = RESET");
+        Authorizer.HasSeenSchemaStatement = false;
+    }
 
     /// <summary>Ends all running statements, including those of virtual tables, which must be closed.</summary>
     public void ResetStatements()

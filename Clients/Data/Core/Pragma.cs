@@ -34,13 +34,13 @@ internal sealed record Pragma(string? Schema, string Name, string? Argument)
     /// <summary>Parses a statement. Returns null if it is not a valid PRAGMA.</summary>
     public static Pragma? Parse(string sql)
     {
-        // Fast path, because nearly no statement is a PRAGMA. A comment may precede the keyword.
-        if (sql.AsSpan().TrimStart() is not ['P' or 'p' or '-' or '/', ..])
+        // Fast path, because nearly no statement is a PRAGMA. Comments and empty statements may precede the keyword.
+        if (sql.AsSpan().TrimStart() is not ['P' or 'p' or '-' or '/' or ';' or '\ufeff', ..])
         {
             return null;
         }
 
-        var tokens = new SqlTokens(sql);
+        var tokens = new SqlTokens(sql).SkipSemicolons();
         if (!tokens.TakeKeyword("PRAGMA"))
         {
             return null;

@@ -17,25 +17,14 @@ internal static unsafe class Bm25Function
 
     private const int AllColumns = -1;
 
-    /// <summary>Registers the function on a connection, if its library has FTS5.</summary>
+    /// <summary>Registers the function on a connection.</summary>
     /// <exception cref="StorageFailedException">SQLite has no memory.</exception>
-    public static void Register(Connection connection)
+    public static void Register(Connection connection, Fts5 fts5)
     {
-        if (!connection.Library.CompileOptions.Contains("ENABLE_FTS5"))
+        delegate* unmanaged<ExtensionApi*, nint, nint, int, nint*, void> run = &Run;
+        fixed (byte* name = "bm25"u8)
         {
-            return;
-        }
-
-        Fts5Api* api = null;
-        using var find = connection.CreateInternal("SELECT fts5(?1)");
-        fixed (
-            byte* type = "fts5_api_ptr"u8,
-                name = "bm25"u8
-        )
-        {
-            _ = connection.Sqlite.sqlite3_bind_pointer(find.Handle, 1, &api, type, 0);
-            find.Run();
-            if (api->CreateFunction(api, name, connection.Library.Context, &Run, 0) is not Sqlite3.Ok and var code)
+            if (fts5.CreateFunction(name, connection.Library.Context, run) is not Sqlite3.Ok and var code)
             {
                 throw connection.StorageFailed(code);
             }
@@ -133,22 +122,6 @@ internal static unsafe class Bm25Function
     /// <param name="Idf">The inverse document frequency of each phrase.</param>
     /// <param name="Frequencies">A buffer for the weighted hits of each phrase in the current row.</param>
     private sealed record Statistics(double AverageLength, double[] Idf, double[] Frequencies);
-
-    /// <summary>The beginning of struct fts5_api.</summary>
-    [StructLayout(LayoutKind.Sequential)]
-    private struct Fts5Api
-    {
-        public int Version;
-        public nint CreateTokenizer;
-        public nint FindTokenizer;
-        public delegate* unmanaged<
-            Fts5Api*,
-            byte*,
-            nint,
-            delegate* unmanaged<ExtensionApi*, nint, nint, int, nint*, void>,
-            nint,
-            int> CreateFunction;
-    }
 
     /// <summary>The beginning of struct Fts5ExtensionApi.</summary>
     [StructLayout(LayoutKind.Sequential)]

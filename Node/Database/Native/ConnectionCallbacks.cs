@@ -1,4 +1,6 @@
+using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Native;
 
@@ -46,21 +48,41 @@ internal static unsafe class ConnectionCallbacks
     private static void RowChanging(nint context, nint database, int action, byte* schema, byte* table, long oldRowid, long newRowid)
     {
         var connection = Target(context);
-        if (!connection.Authorizer.Bypass)
+        try
         {
-            connection.Capture?.Add(action, table, oldRowid, newRowid);
+            // The only other schema is "temp".
+            if (*schema == (byte)'m' && !connection.Authorizer.Bypass)
+            {
+                connection.Capture?.Add(action, table, oldRowid, newRowid);
+            }
+        }
+        catch (Exception e)
+        {
+            connection.CallbackError ??= ExceptionDispatchInfo.Capture(e);
         }
     }
 
     [UnmanagedCallersOnly]
-    private static int Authorize(nint context, int action, byte* first, byte* second, byte* schema, byte* source) =>
-        Target(context)
-            .Authorizer.Decide(
+    private static int Authorize(nint context, int action, byte* first, byte* second, byte* schema, byte* source)
+    {
+        var connection = Target(context);
+        try
+        {
+            return connection.Authorizer.Decide(
                 (AuthorizerAction)action,
                 MemoryMarshal.CreateReadOnlySpanFromNullTerminated(first),
                 MemoryMarshal.CreateReadOnlySpanFromNullTerminated(second),
-                MemoryMarshal.CreateReadOnlySpanFromNullTerminated(schema)
+                MemoryMarshal.CreateReadOnlySpanFromNullTerminated(schema),
+                hasSecond: second != null,
+                isIndirect: source != null
             );
+        }
+        catch (Exception e)
+        {
+            connection.CallbackError ??= ExceptionDispatchInfo.Capture(e);
+            return Authorizer.Deny;
+        }
+    }
 
     [UnmanagedCallersOnly]
     private static int LookAtLimit(nint context)

@@ -116,7 +116,7 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, void> sqlite3_free = (delegate* unmanaged<nint, void>)Export(library);
     public readonly delegate* unmanaged<nint, nint> sqlite3_user_data = (delegate* unmanaged<nint, nint>)Export(library);
     public readonly delegate* unmanaged<nint, long> sqlite3_value_int64 = (delegate* unmanaged<nint, long>)Export(library);
-    public readonly delegate* unmanaged<nint, int> sqlite3_value_type = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged[SuppressGCTransition]<nint, int> sqlite3_value_type = (delegate* unmanaged[SuppressGCTransition]<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_value_numeric_type = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, double> sqlite3_value_double = (delegate* unmanaged<nint, double>)Export(library);
     public readonly delegate* unmanaged<nint, byte*> sqlite3_value_text = (delegate* unmanaged<nint, byte*>)Export(library);
@@ -124,7 +124,9 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, int> sqlite3_value_bytes = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, PreupdateCallback, nint, nint> sqlite3_preupdate_hook =
         (delegate* unmanaged<nint, PreupdateCallback, nint, nint>)Export(library);
-    public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_old =
+    public readonly delegate* unmanaged<nint, int> sqlite3_preupdate_count = (delegate* unmanaged<nint, int>)Export(library);
+public readonly delegate* unmanaged<nint, int> sqlite3_preupdate_blobwrite = (delegate* unmanaged<nint, int>)Export(library);
+public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_old =
         (delegate* unmanaged<nint, int, nint*, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_new =
         (delegate* unmanaged<nint, int, nint*, int>)Export(library);

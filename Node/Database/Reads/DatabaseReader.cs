@@ -52,13 +52,6 @@ internal sealed class DatabaseReader : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public ReadOutcome Begin(Statement statement, ReadLimits limits, TimeSpan left, CancellationToken cancellationToken)
     {
-        if (MayCheckIntegrity(statement.Sql))
-        {
-            // FTS5 would report damage because of its own outdated cache (findings/sqlite-fts5-check-reports-false-damage.sh).
-            _statements.Clear();
-            _connection.ForgetSchema();
-        }
-
         SetLimit(left, cancellationToken);
         if (!TryCompile(statement.Sql, out var prepared, out var failure))
         {
@@ -229,6 +222,13 @@ internal sealed class DatabaseReader : IDisposable
         statement = null;
         try
         {
+            // In a check, FTS5 would report damage because of its own outdated cache (findings/sqlite-fts5-check-reports-false-damage.sh).
+            if (_connection.Authorizer.HasSeenSchemaStatement || MayCheckIntegrity(sql))
+            {
+                _statements.Clear();
+                _connection.ForgetSchema();
+            }
+
             _ = _pin.Step();
             if (_pin.RecompileCount is var generation && generation != _schemaGeneration)
             {

@@ -12,8 +12,10 @@ namespace DistDb.Node.Database.Statements;
 /// functions.</param>
 internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 {
+    /// <summary>SQLITE_DENY.</summary>
+    public const int Deny = 1;
+
     private const int Allow = 0;
-    private const int Deny = 1;
     private const int Ignore = 2;
 
     private readonly List<string> _writtenTables = [];
@@ -28,6 +30,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private StatementSummary? _rowSummary;
     private bool _selects;
     private string? _pragma;
+
+    private bool _hasUpdatedSchema;
     private StatementContext _context;
 
     /// <summary>
@@ -40,6 +44,22 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
     /// <summary>Set while internal statements run. They may do anything.</summary>
     public bool Bypass { get; set; }
+
+    /// <summary>On a writer: the <see cref="ProtocolVersion"/> of the last entry that has begun, whose rules apply.</summary>
+    public int Protocol { get; set; } = ProtocolVersion.Current;
+
+    /// <summary>
+    /// Whether SQLite has begun to compile a client's schema statement since it has read the schema. That alone changes its copy, even if
+    /// the statement is invalid, refused or only explained: <c>CREATE INDEX</c> raises the estimate of the table's rows. This connection
+    /// would then join tables in another order than the replicas (findings/sqlite-explain-changes-later-plans.sh).
+    /// </summary>
+    public bool HasSeenSchemaStatement { get; set; }
+
+    /// <summary>
+    /// Whether the last compilation may have included statements of a virtual table: it saw one of their PRAGMAs, or a second table to
+    /// write. A virtual table compiles them when the connection first uses it, and SQLite does not tell whose operation it reports.
+    /// </summary>
+    public bool MayHaveOpenedVirtualTable { get; private set; }
 
     /// <summary>Why the last statement was rejected, as a sentence for the client; null if it was not.</summary>
     public string? Refusal { get; private set; }
@@ -56,7 +76,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     {
         _context = new(maySetPragma, IsAlterTable: false);
         _preparing = true;
-        _schema = _temporary = _rows = _statistics = _asked = _selects = false;
+        _schema = _temporary = _rows = _statistics = _asked = _selects = _hasUpdatedSchema = MayHaveOpenedVirtualTable = false;
         _schemaSummary = _rowSummary = null;
         _pragma = null;
         _writtenTables.Clear();
@@ -125,7 +145,16 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>
     /// Decides about an operation. The arguments are UTF-8 and empty if SQLite passes none. Their meaning depends on the action.
     /// </summary>
-    public int Decide(AuthorizerAction action, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, ReadOnlySpan<byte> schema)
+    /// <param name="hasSecond">Whether SQLite has passed the second argument, even an empty one, as for <c>PRAGMA name = ''</c>.</param>
+    /// <param name="isIndirect">Whether the operation is part of a view or trigger.</param>
+    public int Decide(
+        AuthorizerAction action,
+        ReadOnlySpan<byte> first,
+        ReadOnlySpan<byte> second,
+        ReadOnlySpan<byte> schema,
+        bool hasSecond,
+        bool isIndirect
+    )
     {
         if (Bypass)
         {
@@ -153,6 +182,13 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Recursive:
                 return Allow;
 
+            case AuthorizerAction.Read
+                when IsInWrite && Protocol >= ProtocolVersion.RowHashes && ReadsStoredSchema(first, schema, isIndirect):
+                return Refuse(
+                    "A write cannot read sqlite_master through a view, a trigger or IN: it would see internal tables, and have another result "
+                        + "in a restore. Nothing was changed; select FROM sqlite_master in the statement itself."
+                );
+
             case AuthorizerAction.Read:
                 // The pages of temporary tables depend on the connection's earlier ones.
                 return IsInternal(first) ? RefuseInternal()
@@ -165,7 +201,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Insert:
             case AuthorizerAction.Update:
             case AuthorizerAction.Delete:
-                return DecideRowWrite(action, first);
+                return DecideRowWrite(action, first, isIndirect);
 
             case AuthorizerAction.Function when IsReplacedInNewConstraint(second):
                 return Refuse(
@@ -192,7 +228,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                     : Allow;
 
             case AuthorizerAction.Pragma:
-                return DecidePragma(first, second);
+                return DecidePragma(first, second, hasSecond);
 
             case AuthorizerAction.Analyze:
             case AuthorizerAction.Reindex:
@@ -305,7 +341,16 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         && Is(start[^suffix.Length..], suffix)
         && extensions.HasModule("vec0");
 
-    private int DecideRowWrite(AuthorizerAction action, ReadOnlySpan<byte> table)
+    /// <summary>
+    /// Whether a client reads the real <c>sqlite_master</c>, where <see cref="SchemaListing"/> could not replace it. Schema statements read
+    /// it themselves, but <c>CREATE TABLE ... AS</c> only after its query. <see cref="SchemaTable"/> reads it during the execution.
+    /// </summary>
+    private bool ReadsStoredSchema(ReadOnlySpan<byte> table, ReadOnlySpan<byte> schema, bool isIndirect) =>
+        (Is(table, "sqlite_master"u8) || Is(table, "sqlite_schema"u8))
+        && !Is(schema, "temp"u8)
+        && (isIndirect || (_preparing && !_hasUpdatedSchema && _schemaSummary?.Operation is null or "CREATE TABLE"));
+
+    private int DecideRowWrite(AuthorizerAction action, ReadOnlySpan<byte> table, bool isIndirect)
     {
         if (IsInternal(table))
         {
@@ -320,19 +365,22 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             _writtenTables.Add(Text(table));
             _rowSummary ??= new(NameOf(action), _writtenTables[0]);
             _statistics |= StartsWith(table, "sqlite_stat"u8);
+            MayHaveOpenedVirtualTable |= !isIndirect && _writtenTables[^1] != _writtenTables[0];
         }
+
+        _hasUpdatedSchema |= IsSchemaTable(table) && action == AuthorizerAction.Update;
 
         return Allow;
     }
 
-    private int DecidePragma(ReadOnlySpan<byte> pragma, ReadOnlySpan<byte> argument)
+    private int DecidePragma(ReadOnlySpan<byte> pragma, ReadOnlySpan<byte> argument, bool hasArgument)
     {
         // Full-text search and R-Trees use these two themselves.
-        if (argument.IsEmpty && (Is(pragma, "data_version"u8) || Is(pragma, "page_size"u8)))
+        if (!hasArgument && (Is(pragma, "data_version"u8) || Is(pragma, "page_size"u8)))
         {
             if (_preparing)
             {
-                _pragma = Text(pragma);
+                (_pragma, MayHaveOpenedVirtualTable) = (Text(pragma), true);
             }
 
             return Allow;
@@ -354,7 +402,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         var isSetting = use is PragmaUse.Read or PragmaUse.Tune or PragmaUse.Report or PragmaUse.Transaction;
-        if (use == PragmaUse.None || (isSetting && !argument.IsEmpty && !_context.MaySetPragma))
+        if (use == PragmaUse.None || (isSetting && hasArgument && !_context.MaySetPragma))
         {
             return Refuse(
                 $"PRAGMA {name} is not available{(use == PragmaUse.None ? "" : " with a value")}. Available: {PragmaRules.List}."
@@ -378,6 +426,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     {
         if (_preparing)
         {
+            HasSeenSchemaStatement = true;
             _temporary |= Is(schema, "temp"u8);
             _schema |= !Is(schema, "temp"u8);
             _schemaSummary ??= new(NameOf(action), Text(name));

@@ -174,6 +174,7 @@ internal static class SqliteErrors
     /// <exception cref="StorageFailedException">The storage has failed, or may be damaged.</exception>
     public static Failure ToFailure(Connection connection, int code)
     {
+        connection.ThrowIfCallbackFailed();
         var cause = CauseOf(code);
         if (cause != Cause.FileSystem && connection.Limit.Exceeded is { } exceeded)
         {

@@ -106,6 +106,12 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             return false;
         }
 
+        if (connection.Authorizer.Protocol >= ProtocolVersion.RowHashes && sql is not [>= 'A' and <= 'z', ..])
+        {
+            // SQLite skips empty statements, so the rules for a first keyword must not overlook ";VACUUM".
+            sql = sql[new SqlTokens(sql).SkipSemicolons().PreviousEnd..];
+        }
+
         var setsSameValue = false;
         IReadOnlyList<SchemaListing.Replacement> replacements = [];
         var pragma = Pragma.Parse(sql);
@@ -123,24 +129,13 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         }
 
         var authorizer = connection.Authorizer;
-        var bytes = Encoding.UTF8.GetBytes(sql + "\0");
-        int code;
-        nint handle;
-        string rest;
-        StatementKind kind;
-        fixed (byte* text = bytes)
+        var code = Compile(sql, setsSameValue, out var handle, out var kind, out var rest);
+        if (code == Sqlite3.Ok && authorizer.MayHaveOpenedVirtualTable)
         {
-            authorizer.Bypass = false;
-            authorizer.BeginPrepare(setsSameValue);
-            connection.Limit.Arm();
-            code = connection.Sqlite.Prepare(connection.Handle, text, bytes.Length, Sqlite3.PreparePersistent, out handle, out var tail);
-            connection.Limit.Disarm();
-            kind = authorizer.EndPrepare(
-                handle != 0 && connection.Sqlite.sqlite3_stmt_readonly(handle) != 0,
-                connection.Sqlite.sqlite3_stmt_isexplain(handle)
-            );
-            authorizer.Bypass = true;
-            rest = code != Sqlite3.Ok ? "" : Encoding.UTF8.GetString(bytes.AsSpan((int)(tail - text)..^1));
+            // Now the table is open, so the authorizer sees only the client's statement. Otherwise its decision would depend on what this
+            // connection has done before, and a replica could refuse a write that the leader has accepted.
+            _ = connection.Sqlite.sqlite3_finalize(handle);
+            code = Compile(sql, setsSameValue, out handle, out kind, out rest);
         }
 
         var isVacuum = kind == StatementKind.Schema && new SqlTokens(sql).IsKeyword(StatementSummary.Vacuum.Operation);
@@ -179,5 +174,34 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],
         };
         return true;
+    }
+
+    /// <param name="rest">The text after the first statement.</param>
+    /// <returns>SQLite's result code.</returns>
+    private int Compile(string sql, bool maySetPragma, out nint handle, out StatementKind kind, out string rest)
+    {
+        var (authorizer, bytes) = (connection.Authorizer, Encoding.UTF8.GetBytes(sql + "\0"));
+        fixed (byte* text = bytes)
+        {
+            authorizer.Bypass = false;
+            authorizer.BeginPrepare(maySetPragma);
+            connection.Limit.Arm();
+            var code = connection.Sqlite.Prepare(
+                connection.Handle,
+                text,
+                bytes.Length,
+                Sqlite3.PreparePersistent,
+                out handle,
+                out var tail
+            );
+            connection.Limit.Disarm();
+            kind = authorizer.EndPrepare(
+                handle != 0 && connection.Sqlite.sqlite3_stmt_readonly(handle) != 0,
+                connection.Sqlite.sqlite3_stmt_isexplain(handle)
+            );
+            authorizer.Bypass = true;
+            rest = code != Sqlite3.Ok ? "" : Encoding.UTF8.GetString(bytes.AsSpan((int)(tail - text)..^1));
+            return code;
+        }
     }
 }

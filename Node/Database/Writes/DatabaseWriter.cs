@@ -741,6 +741,7 @@ internal sealed class DatabaseWriter : IDisposable
             _connection.Capture = isWanted ? _changes : null;
         }
 
+        _connection.Authorizer.Protocol = _entry.Protocol;
         _changeLog.Begin(_entry, _previousIndex, HasContent);
     }
 

@@ -39,6 +39,9 @@ internal sealed class StatementExecutor(
         WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
         """;
 
+    /// <summary>Returns a row if the positions in a table's primary key have a gap, as for <c>PRIMARY KEY (a, a, b)</c>.</summary>
+    private const string FindRepeatedKey = "SELECT count(*) FROM temp.pragma_table_xinfo(?1) WHERE pk > 0 HAVING max(pk) > count(*)";
+
     private readonly StatementRunner _runner = new(connection);
     private readonly List<StatementSummary> _summaries = [];
 
@@ -137,7 +140,7 @@ internal sealed class StatementExecutor(
         var kind = prepared.Kind;
         var inserted = kind == StatementKind.RowWrite && prepared.Summary.Operation == "INSERT" ? prepared.Summary.Table : null;
         connection.WatchedRow = inserted is not null && statement.ExpectedKeys?.Rowid is { } told ? new(inserted, told) : null;
-        long? schemaVersion;
+        long schemaVersion;
         AlterTableCheck? alterTable;
         _summaries.Add(prepared.Summary);
         OnlyReads &= kind == StatementKind.Read;
@@ -194,7 +197,7 @@ internal sealed class StatementExecutor(
                 }
             }
 
-            schemaVersion = kind == StatementKind.Schema && changes.IsOn ? schema.ReadVersion() : null;
+            schemaVersion = kind.ChangesSchema() ? schema.ReadVersion(kind) : 0;
             alterTable = isAlterTable && !settings.IsLegacyAlterTable ? new(connection, statement.Sql) : null;
             if (!_runner.TryRun(prepared, statement.Parameters, collectRows, out var done, out failure, observer))
             {
@@ -228,7 +231,13 @@ internal sealed class StatementExecutor(
             return null;
         }
 
+        var hasChanged = schemaVersion != schema.ReadVersion(kind);
         failure = schema.CheckChange()
+            ?? (
+                hasChanged && prepared.Summary is { Operation: "CREATE TABLE", Table: { } created }
+                    ? CompleteTable(created, kind, statement.Sql)
+                    : null
+            )
             ?? PortableSchema.Check(connection, statement.Sql, prepared.Summary.Table)
             ?? alterTable?.Finish(schema.Reload);
         if (connection.Limit.IsBounded && prepared.Summary is { Operation: "CREATE TABLE" or "ALTER TABLE", Table: { } table })
@@ -244,9 +253,16 @@ internal sealed class StatementExecutor(
 
         // A check that was stopped may have come to another result than it would on a replica.
         failure = connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
-        if (failure is null)
+        if (failure is null && connection.Authorizer.Protocol >= ProtocolVersion.RowHashes && schema.HasVirtualTables)
         {
-            CaptureSchemaChange(schemaVersion, prepared.Summary, statement.Sql);
+            // They read the statistics and other tables' columns when they are opened. A replica that had not used them before this
+            // statement would see the new ones, and the leader the old ones.
+            schema.Reload();
+        }
+
+        if (failure is null && hasChanged && kind == StatementKind.Schema)
+        {
+            CaptureSchemaChange(prepared.Summary, statement.Sql);
         }
 
         return failure;
@@ -399,13 +415,30 @@ internal sealed class StatementExecutor(
             _ => null,
         };
 
-    /// <summary>Adds a schema statement to the captured changes if it had an effect.</summary>
-    /// <param name="before">The schema version before it; null if changes are not captured.</param>
-    private void CaptureSchemaChange(long? before, StatementSummary summary, string sql)
+    /// <summary>Makes a new table the same on all replicas.</summary>
+    /// <returns>Why it is rejected, or null.</returns>
+    private Failure? CompleteTable(string table, StatementKind kind, string sql)
     {
-        if (before is null || before == schema.ReadVersion() || (summary.Table is { } name && ChangedTable.IsInternal(name)))
+        var isRenamed = RandomColumnNames.Replace(connection, table, kind == StatementKind.TemporarySchema, sql);
+        if (isRenamed)
         {
-            // The last one is from ANALYZE.
+            schema.Reload();
+        }
+
+        // Nodes of 0.4 would keep the random names, and stop at such a key.
+        return !connection.Limit.IsBounded || connection.Authorizer.Protocol >= ProtocolVersion.RowHashes ? null
+            : isRenamed ? ProtocolVersion.RefusalBeforeUpgrade("A table from a query with more than five columns of the same name")
+            : connection.ReadTexts(FindRepeatedKey, table).Count > 0
+                ? ProtocolVersion.RefusalBeforeUpgrade("A primary key that repeats a column")
+            : null;
+    }
+
+    /// <summary>Adds a schema statement that had an effect to the captured changes.</summary>
+    private void CaptureSchemaChange(StatementSummary summary, string sql)
+    {
+        if (summary.Table is { } name && ChangedTable.IsInternal(name))
+        {
+            // ANALYZE has created its table.
             return;
         }
 

@@ -64,7 +64,12 @@ internal sealed class TransactionSavepoint(
     }
 
     /// <summary>Returns the parameters and columns of a statement of the transaction that is present.</summary>
-    public StepOutcome Describe(Statement statement) => new(statements.Describe(statement.Sql, out var failure)?.ToResult(), failure);
+    public StepOutcome Describe(Statement statement)
+    {
+        var description = statements.Describe(statement.Sql, out var failure);
+        schema.EndStep();
+        return new(description?.ToResult(), failure);
+    }
 
     /// <summary>Makes a transaction the one that is present: executes its statements again, unless it already is.</summary>
     /// <param name="transaction">The transaction.</param>
@@ -220,6 +225,7 @@ internal sealed class TransactionSavepoint(
             // Only the counters show which row a statement has inserted.
             rights = rights with { FindsKeys = _current!.HidesRowids && statement.Counters is not null };
             var failure = interactive.Run(_current.Context, statement, ordinals, rights, isLogged: false, out result, out kind);
+            schema.EndStep();
             result = failure is null && rights.FindsKeys ? result! with { LastInsertId = result.Keys?.Rowid ?? 0, Keys = null } : result;
             return failure;
         }

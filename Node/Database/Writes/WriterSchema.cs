@@ -12,7 +12,6 @@ namespace DistDb.Node.Database.Writes;
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class WriterSchema(Connection connection, StatementCache cache, ChangeCapture changes, bool foreignKeys) : IDisposable
 {
-    private readonly InternalStatement _readVersion = connection.CreateInternal("PRAGMA schema_version");
     private readonly InternalStatement _findIntruder = connection.CreateInternal(InternalSchema.FindIntruder);
     private readonly InternalStatement _flush = connection.CreateInternal("SAVEPOINT flush");
     private readonly InternalStatement _endFlush = connection.CreateInternal("RELEASE flush");
@@ -36,8 +35,12 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// <summary>Whether an earlier write of the open entry has changed the schema.</summary>
     public bool IsChangedByEntry { get; private set; }
 
-    /// <summary>Whether the current write has changed the schema.</summary>
-    public bool IsChangedByWrite { get; private set; }
+    /// <summary>Whether the current write has changed the schema, or SQLite's copy of it.</summary>
+    public bool IsChangedByWrite
+    {
+        get => field || connection.Authorizer.HasSeenSchemaStatement;
+        private set;
+    }
 
     /// <summary>Valid until the schema changes or is read again.</summary>
     public VirtualTables VirtualTables => _virtualTables ??= new(connection);
@@ -54,13 +57,12 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         connection.EnforcesForeignKeys = foreignKeys && Fault is null;
     }
 
-    /// <summary>SQLite's counter of schema changes.</summary>
-    public long ReadVersion()
+    /// <summary>SQLite's counter of changes of the schema that a statement of this kind changes.</summary>
+    public long ReadVersion(StatementKind kind)
     {
-        _ = _readVersion.Step();
-        var version = _readVersion.Integer(0);
-        _readVersion.Reset();
-        return version;
+        using var read = connection.CreateInternal($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
+        _ = read.Step();
+        return read.Integer(0);
     }
 
     /// <summary>Notes that the current write is about to execute a schema statement.</summary>
@@ -125,6 +127,18 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         Forget();
     }
 
+    /// <summary>
+    /// Must be called after each request of an interactive transaction. A schema statement that was compiled but not executed is not in the
+    /// log, so it must not affect the results that the client sees before its commit.
+    /// </summary>
+    public void EndStep()
+    {
+        if (connection.Authorizer.HasSeenSchemaStatement && connection.InTransaction)
+        {
+            Reload();
+        }
+    }
+
     /// <summary>Ends a write, whether it succeeded or was rolled back to its savepoint.</summary>
     public void EndWrite()
     {
@@ -162,7 +176,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     public void Dispose()
     {
-        _readVersion.Dispose();
         _findIntruder.Dispose();
         _flush.Dispose();
         _endFlush.Dispose();

@@ -1,0 +1,52 @@
+using System.Globalization;
+using DistDb.Data.Core;
+
+namespace DistDb.Node.Database.Statements;
+
+/// <summary>
+/// Replaces the random column names of <c>CREATE TABLE ... AS SELECT</c>. SQLite calls columns with equal names <c>id</c>, <c>id:1</c> to
+/// <c>id:4</c>, and gives further ones a random number. Its generator serves all threads of the process, so it cannot be seeded for one
+/// statement. Here the numbers continue with 5.
+/// </summary>
+internal static class RandomColumnNames
+{
+    private const int RegularNumberMax = 4;
+
+    private const string FindInOtherDefinitions = """
+        SELECT name FROM (SELECT name, sql FROM main.sqlite_master UNION ALL SELECT name, sql FROM sqlite_temp_master)
+        WHERE name <> ?1 AND instr(sql, ?2)
+        """;
+
+    /// <summary>Renames such columns in a table that has just been created.</summary>
+    /// <param name="sql">The statement that has created it.</param>
+    /// <returns>Whether there were any. Then SQLite must read the schema again.</returns>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public static bool Replace(Connection connection, string table, bool isTemporary, string sql)
+    {
+        var columns = connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1)", table);
+        var names = columns.ToHashSet(StringComparer.OrdinalIgnoreCase);
+        var random = columns.FindAll(IsRandom);
+        foreach (var column in random)
+        {
+            var name = Enumerable.Range(RegularNumberMax + 1, columns.Count).Select(number => WithNumber(column, number)).First(names.Add);
+            connection.EditSchema(
+                $"UPDATE {(isTemporary ? "temp" : "main")}.sqlite_master SET sql = replace(sql, ?2, ?3) WHERE type = 'table' AND name = ?1",
+                update => update.Bind(1, table).Bind(2, SqlName.Quote(column)).Bind(3, SqlName.Quote(name))
+            );
+        }
+
+        return random.Count > 0;
+
+        // A name that a client has chosen, such as "port:80", is in this statement or in the definition of its source.
+        bool IsRandom(string column) =>
+            column.LastIndexOf(':') is >= 0 and var colon
+            && uint.TryParse(column.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            && number > RegularNumberMax
+            && names.Contains(WithNumber(column, RegularNumberMax))
+            && !sql.Contains(column[colon..], StringComparison.Ordinal)
+            && connection.ReadTexts(FindInOtherDefinitions, table, column[colon..]).Count == 0;
+    }
+
+    private static string WithNumber(string column, int number) =>
+        string.Create(CultureInfo.InvariantCulture, $"{column.AsSpan(0, column.LastIndexOf(':'))}:{number}");
+}
