@@ -29,6 +29,13 @@ internal sealed record Statement(string Sql, StatementParameters Parameters)
 
     /// <summary>The statement without the expectations that an outbox has added.</summary>
     public Statement WithoutTentativeResult() => this with { ExpectedKeys = null, ChangedRowsMin = 0 };
+
+    /// <summary>The beginning of a SQL text, in quotes, for errors.</summary>
+    public static string Quote(string sql)
+    {
+        const int LengthMax = 200;
+        return sql.Length <= LengthMax ? $"\"{sql}\"" : $"\"{string.Concat(sql.EnumerateRunes().Take(LengthMax))}...\"";
+    }
 }
 
 /// <summary>

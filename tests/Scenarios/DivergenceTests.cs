@@ -13,6 +13,26 @@ public sealed class DivergenceTests
 {
     private const string Bump = "UPDATE w SET k = k + 100 WHERE token = 'x1'";
 
+    [ScenarioTheory]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task Other_values_in_the_same_number_of_rows_are_noticed_at_their_entry(int bad)
+    {
+        await using var cluster = await StartWithRowsAsync();
+        await RestartTamperedAsync(cluster, bad, "UPDATE w SET k = 7 WHERE token = 'x1'");
+
+        using (cluster.Network.Drop(letter => letter.Message is ReplayVote))
+        {
+            (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
+            await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair is not null, "node 2 stops before the entry");
+            cluster[2].Monitor.View.Repair!.Reason.Should().Contain("\"UPDATE w SET k = k + ? WHERE token = ?\"");
+        }
+
+        await WaitUntilHealedAsync(cluster, bad);
+        Untouched(cluster, 1, 2 - bad);
+        (await RowsAsync(cluster, bad, "SELECT k FROM w WHERE token = 'x1'")).Should().Equal("101");
+    }
+
     [Scenario]
     public async Task A_diverging_leader_is_repaired()
     {

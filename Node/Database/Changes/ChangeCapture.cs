@@ -10,6 +10,8 @@ namespace DistDb.Node.Database.Changes;
 /// rolls back a statement, savepoint or write must also remove its changes here.
 /// <para>The result must be the same on the leader, which also executes writes that fail, and on replicas, whatever they have cached. So
 /// the list of tables and their numbers depend only on the remaining changes.</para>
+/// <para>It also passes each row to the write's <see cref="WriteHasher"/>, even if the changes are not kept. Rollbacks within a write do
+/// not affect that hash, because all replicas repeat them.</para>
 /// </summary>
 internal sealed unsafe class ChangeCapture(Connection connection)
 {
@@ -25,6 +27,10 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     private const int ActionDelete = 9;
     private const int ActionInsert = 18;
 
+    // SQLite has one constant NULL for all values that do not exist, such as those of no statement, or beyond the end of a stored row.
+    private readonly nint _missingValue = connection.Sqlite.sqlite3_column_value(0, 0);
+
+    private WriteHasher? _hasher;
     private WireWriter _buffer = new();
     private WireWriter _oldKey = new();
     private WireWriter _newKey = new();
@@ -56,13 +62,15 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <summary>The tables of these changes, by number.</summary>
     public IReadOnlyList<ChangedTable> Tables => _used;
 
+    private bool KeepsChanges => IsOn && !_hasOverflowed;
+
     /// <summary>Begins an entry.</summary>
     /// <param name="keptBytesMax">The bytes of changes that the database keeps; 0 to capture none. A larger write's changes would be
     /// deleted in the same commit, so its capture ends there.</param>
     public void Begin(long keptBytesMax)
     {
         Cut(default);
-        BeginWrite(0, null);
+        BeginWrite(0, null, isHashed: false);
         (IsOn, _writeBytesMax) = (keptBytesMax > 0, Math.Min(keptBytesMax, WriteBytesMax));
     }
 
@@ -70,10 +78,36 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     public void End() => Begin(keptBytesMax: 0);
 
     /// <summary>The following changes belong to this write.</summary>
-    public void BeginWrite(int ordinal, string? key)
+    /// <param name="isHashed">Whether its entry has the rules of <see cref="Commands.ProtocolVersion.RowHashes"/>.</param>
+    public void BeginWrite(int ordinal, string? key, bool isHashed)
     {
+        (_hasher, _fault) = (isHashed ? new(connection) : null, 0);
         (_ordinal, _key, _isWriteNoted) = (ordinal, key, false);
         _writeStart = _buffer.BytesWritten;
+    }
+
+    /// <summary>Must be called before each schema statement.</summary>
+    /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
+    public void OnSchemaChanging()
+    {
+        if (_hasher is { ChangesSchema: false })
+        {
+            _hasher.SubtractSchema(LoadTables().ContainsKey);
+        }
+    }
+
+    /// <summary>Returns the hash of a write that has succeeded and flushed its virtual tables; 0 if it is not hashed.</summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public ulong FinishHash()
+    {
+        Check();
+        (var hasher, _hasher) = (_hasher, null);
+        if (hasher is { ChangesSchema: true })
+        {
+            hasher.AddSchema(LoadTables().ContainsKey);
+        }
+
+        return hasher?.Finish() ?? 0;
     }
 
     /// <summary>The current position, for <see cref="Cut"/>.</summary>
@@ -82,6 +116,8 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <summary>Removes all changes after a position.</summary>
     public void Cut(Position mark)
     {
+        // The statement may have exceeded its memory.
+        _fault = 0;
         if (mark.Length == 0)
         {
             Empty(ref _buffer);
@@ -112,33 +148,40 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
     public void Prepare()
     {
-        // An earlier statement may have exceeded its memory, and has failed.
-        _fault = 0;
-        if (IsOn)
+        if (IsOn || _hasher is not null)
         {
-            _tables ??= ChangedTableCache.Get(connection).ToDictionary(t => t.Name, StringComparer.Ordinal);
+            LoadTables();
         }
     }
 
     /// <summary>Adds a change reported by SQLite. <see cref="Prepare"/> must have been called.</summary>
     public void Add(int action, byte* table, long oldRowid, long newRowid)
     {
-        if (!IsOn || _hasOverflowed)
+        if (!KeepsChanges && _hasher is null)
         {
             return;
         }
 
         var name = MemoryMarshal.CreateReadOnlySpanFromNullTerminated(table);
-        if (!name.SequenceEqual(_lastName))
+        var kind = action switch
         {
-            // An unknown table belongs to a virtual table that is being created.
-            _last = _tables!.GetValueOrDefault(Encoding.UTF8.GetString(name));
-            _lastName = name.ToArray();
-        }
+            ActionInsert => ChangeKind.Insert,
+            ActionDelete => ChangeKind.Delete,
+            _ => ChangeKind.Update,
+        };
 
-        if (_last is { } changed)
+        // Internal statements write no users' tables, but their savepoints make virtual tables write.
+        if (!connection.Authorizer.Bypass && FindTable(name) is { } changed)
         {
-            AddRow(changed, action, oldRowid, newRowid);
+            AddRow(changed, kind, oldRowid, newRowid);
+        }
+        else if (
+            _hasher is not null
+            && !name.StartsWith("_distdb_"u8)
+            && (!name.StartsWith("sqlite_"u8) || name.SequenceEqual("sqlite_sequence"u8))
+        )
+        {
+            Took(_hasher.AddInnerRow(name, kind, oldRowid, newRowid));
         }
     }
 
@@ -147,7 +190,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <param name="name">The changed object, or null.</param>
     public void AddSchema(string operation, string? name, string sql)
     {
-        if (!IsOn || _hasOverflowed)
+        if (!KeepsChanges)
         {
             return;
         }
@@ -164,13 +207,12 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <exception cref="StorageFailedException">They cannot be read.</exception>
     public void AddFirstRows(string name)
     {
-        if (!IsOn || _hasOverflowed)
+        if (!KeepsChanges && _hasher is null)
         {
             return;
         }
 
-        Prepare();
-        if (!_tables!.TryGetValue(name, out var table) || !table.HasRowid || table.Key.Count > 0)
+        if (!LoadTables().TryGetValue(name, out var table) || !table.HasRowid || table.Key.Count > 0)
         {
             // Not from CREATE TABLE AS, whose tables have neither a key nor generated columns.
             return;
@@ -181,11 +223,9 @@ internal sealed unsafe class ChangeCapture(Connection connection)
             [table.RowidName, .. table.Columns.Select(c => SqlName.Quote(c.Name))],
             $"FROM main.{SqlName.Quote(name)} NOT INDEXED"
         );
-        while (!_hasOverflowed && rows.Step())
+        while ((KeepsChanges || _hasher is not null) && rows.Step())
         {
-            NoteWrite();
-            _buffer.WriteByte((byte)ChangeKind.Insert);
-            _buffer.WriteUnsigned((ulong)NumberOf(table));
+            var start = BeginRow(table, ChangeKind.Insert);
             for (var i = 0; i < rows.ColumnCount; i++)
             {
                 var (row, column) = rows.Locate(i);
@@ -199,7 +239,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
                 }
             }
 
-            Count();
+            EndRow(table, ChangeKind.Insert, start);
         }
     }
 
@@ -207,6 +247,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     /// <exception cref="StorageFailedException">SQLite ran out of memory for a value.</exception>
     public void Check()
     {
+        connection.ThrowIfCallbackFailed();
         if (_fault != 0)
         {
             throw connection.StorageFailed(_fault);
@@ -222,15 +263,49 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         }
     }
 
-    private void AddRow(ChangedTable table, int action, long oldRowid, long newRowid)
+    private Dictionary<string, ChangedTable> LoadTables() =>
+        _tables ??= ChangedTableCache.Get(connection).ToDictionary(t => t.Name, StringComparer.Ordinal);
+
+    /// <summary>Null if it is not a user's table.</summary>
+    private ChangedTable? FindTable(ReadOnlySpan<byte> name)
     {
-        NoteWrite();
-        var kind = action switch
+        if (!name.SequenceEqual(_lastName))
         {
-            ActionInsert => ChangeKind.Insert,
-            ActionDelete => ChangeKind.Delete,
-            _ => ChangeKind.Update,
-        };
+            _last = _tables!.GetValueOrDefault(Encoding.UTF8.GetString(name));
+            _lastName = name.ToArray();
+        }
+
+        return _last;
+    }
+
+    /// <returns>Where the row's values begin in the buffer.</returns>
+    private int BeginRow(ChangedTable table, ChangeKind kind)
+    {
+        if (KeepsChanges)
+        {
+            NoteWrite();
+            _buffer.WriteByte((byte)kind);
+            _buffer.WriteUnsigned((ulong)NumberOf(table));
+        }
+
+        return _buffer.BytesWritten;
+    }
+
+    private void EndRow(ChangedTable table, ChangeKind kind, int start)
+    {
+        _hasher?.AddRow(table, kind, _buffer.Written.Span[start..]);
+        if (KeepsChanges)
+        {
+            Count();
+        }
+        else
+        {
+            _buffer.CutTo(start);
+        }
+    }
+
+    private void AddRow(ChangedTable table, ChangeKind kind, long oldRowid, long newRowid)
+    {
         if (kind == ChangeKind.Update)
         {
             Empty(ref _oldKey);
@@ -240,8 +315,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
             kind = _oldKey.Written.Span.SequenceEqual(_newKey.Written.Span) ? ChangeKind.Update : ChangeKind.Move;
         }
 
-        _buffer.WriteByte((byte)kind);
-        _buffer.WriteUnsigned((ulong)NumberOf(table));
+        var start = BeginRow(table, kind);
         if (kind == ChangeKind.Delete)
         {
             WriteKey(_buffer, table, oldRowid, isOld: true);
@@ -258,16 +332,16 @@ internal sealed unsafe class ChangeCapture(Connection connection)
                 _buffer.WriteSigned(newRowid);
             }
 
-            foreach (var column in table.Columns)
+            for (var i = 0; i < table.Columns.Count; i++)
             {
-                if (!column.IsRowid)
+                if (table.Columns[i] is { IsRowid: false } column)
                 {
-                    WriteNew(_buffer, column.Position);
+                    WriteNew(_buffer, column, isLastUse: true);
                 }
             }
         }
 
-        Count();
+        EndRow(table, kind, start);
     }
 
     private void WriteKey(WireWriter buffer, ChangedTable table, long rowid, bool isOld)
@@ -277,9 +351,9 @@ internal sealed unsafe class ChangeCapture(Connection connection)
             buffer.WriteSigned(rowid);
         }
 
-        foreach (var position in table.Key)
+        for (var i = 0; i < table.Key.Count; i++)
         {
-            var column = table.Columns[position];
+            var column = table.Columns[table.Key[i]];
             if (column.IsRowid)
             {
                 continue;
@@ -287,7 +361,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
 
             if (!isOld)
             {
-                WriteNew(buffer, column.Position);
+                WriteNew(buffer, column, isLastUse: false);
             }
             else if (Took(connection.Sqlite.PreupdateOld(connection.Handle, column.Position, out var value)))
             {
@@ -296,11 +370,21 @@ internal sealed unsafe class ChangeCapture(Connection connection)
         }
     }
 
-    private void WriteNew(WireWriter buffer, int position)
+    private void WriteNew(WireWriter buffer, ChangedTable.Column column, bool isLastUse)
     {
-        if (Took(connection.Sqlite.PreupdateNew(connection.Handle, position, out var value)))
+        if (!Took(connection.Sqlite.PreupdateNew(connection.Handle, column.Position, out var value)))
         {
-            buffer.WriteValue(connection.Sqlite, value);
+            return;
+        }
+
+        // Entries without hashes keep the NULL that nodes of 0.4 store, because all replicas must have the same changes.
+        if (value == _missingValue && column.Default is not null && _hasher is not null)
+        {
+            Took(column.Default.Write(buffer, connection.Sqlite));
+        }
+        else
+        {
+            buffer.WriteValue(connection.Sqlite, value, isLastUse);
         }
     }
 

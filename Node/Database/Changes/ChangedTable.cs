@@ -1,3 +1,5 @@
+using System.IO.Hashing;
+using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Database.Statements;
 
@@ -15,6 +17,7 @@ internal sealed class ChangedTable
     private ChangedTable(string name, bool hasRowid, string rowidName, Column[] columns, int[] key)
     {
         Name = name;
+        NameHash = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(name));
         HasRowid = hasRowid;
         RowidName = rowidName;
         Columns = columns;
@@ -25,6 +28,9 @@ internal sealed class ChangedTable
     }
 
     public string Name { get; }
+
+    /// <summary>Identifies the table for <see cref="WriteHasher"/>.</summary>
+    public ulong NameHash { get; }
 
     public bool HasRowid { get; }
 
@@ -66,21 +72,21 @@ internal sealed class ChangedTable
         names.RemoveAll(t =>
             virtualTables.Exists(v => t.Name.StartsWith(v, StringComparison.OrdinalIgnoreCase)) && StoredTables.IsShadow(connection, t.Name)
         );
-        using var columns = connection.CreateInternal("SELECT name, type, pk, hidden FROM temp.pragma_table_xinfo(?1)");
+        using var columns = connection.CreateInternal("SELECT name, type, pk, hidden, dflt_value FROM temp.pragma_table_xinfo(?1)");
 
         // If the primary key is not the rowid, it has an index. The type is not enough: INTEGER PRIMARY KEY DESC is not the rowid.
         using var keyIndex = connection.CreateInternal("SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk'");
-        return names.ConvertAll(t => Load(t.Name, t.HasRowid, columns, keyIndex));
+        return names.ConvertAll(t => Load(connection, t.Name, t.HasRowid, columns, keyIndex));
     }
 
-    private static ChangedTable Load(string name, bool hasRowid, InternalStatement list, InternalStatement keyIndex)
+    private static ChangedTable Load(Connection connection, string name, bool hasRowid, InternalStatement list, InternalStatement keyIndex)
     {
-        List<(string Name, string Type, int KeyPosition, bool IsStored)> all = [];
+        List<(string Name, string Type, int KeyPosition, bool IsStored, string Default)> all = [];
         list.Bind(1, name);
         while (list.Step())
         {
             // 2 is a virtual generated column.
-            all.Add((list.Text(0), list.Text(1), (int)list.Integer(2), list.Integer(3) != 2));
+            all.Add((list.Text(0), list.Text(1), (int)list.Integer(2), list.Integer(3) != 2, list.Text(4)));
         }
 
         var hasKeyIndex = keyIndex.Bind(1, name).Step();
@@ -88,10 +94,12 @@ internal sealed class ChangedTable
         var keyCount = all.Count(c => c.KeyPosition > 0);
         var rowidColumn = hasRowid && keyCount == 1 && !hasKeyIndex ? all.FindIndex(c => c.KeyPosition > 0) : -1;
         List<Column> columns = [];
-        var key = new int[keyCount];
+
+        // The positions can have gaps: they are 1 and 3 for PRIMARY KEY (a, a, b).
+        SortedList<int, int> key = [];
         for (var i = 0; i < all.Count; i++)
         {
-            var (column, type, keyPosition, isStored) = all[i];
+            var (column, type, keyPosition, isStored, expression) = all[i];
             if (!isStored)
             {
                 continue;
@@ -99,14 +107,28 @@ internal sealed class ChangedTable
 
             if (keyPosition > 0)
             {
-                key[keyPosition - 1] = columns.Count;
+                key[keyPosition] = columns.Count;
             }
 
-            columns.Add(new(column, Affinities.Of(type) == Affinity.Real, IsRowid: i == rowidColumn) { Position = i });
+            var affinity = type == "ANY" && IsStrict(connection, name) ? Affinity.Blob : Affinities.Of(type);
+            columns.Add(
+                new(column, affinity == Affinity.Real, IsRowid: i == rowidColumn)
+                {
+                    Position = i,
+                    Default = expression.Length > 0 ? new(affinity, expression) : null,
+                }
+            );
         }
 
         var rowidName = SqlName.FindRowid(all.Select(c => c.Name)) ?? "rowid";
-        return new(name, hasRowid, rowidName, [.. columns], key);
+        return new(name, hasRowid, rowidName, [.. columns], [.. key.Values]);
+    }
+
+    private static bool IsStrict(Connection connection, string table)
+    {
+        var tokens = new SqlTokens(connection.ReadTexts("SELECT sql FROM main.sqlite_master WHERE type = 'table' AND name = ?1", table)[0]);
+        tokens.TakeList();
+        return tokens.SkipPast("STRICT");
     }
 
     /// <summary>Whether a table belongs to SQLite or to the cluster.</summary>
@@ -173,5 +195,8 @@ internal sealed class ChangedTable
     {
         /// <summary>Its number in SQLite's hook, which counts virtual generated columns too.</summary>
         public int Position { get; init; }
+
+        /// <summary>Null if it has none, or if the table was read from stored changes.</summary>
+        public ColumnDefault? Default { get; init; }
     }
 }

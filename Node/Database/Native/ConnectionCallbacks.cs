@@ -51,7 +51,7 @@ internal static unsafe class ConnectionCallbacks
         try
         {
             // The only other schema is "temp".
-            if (*schema == (byte)'m' && !connection.Authorizer.Bypass)
+            if (*schema == (byte)'m')
             {
                 connection.Capture?.Add(action, table, oldRowid, newRowid);
             }

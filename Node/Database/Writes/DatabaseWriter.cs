@@ -68,6 +68,7 @@ internal sealed class DatabaseWriter : IDisposable
 
         _cache = new(connection, options.StatementCacheSize);
         _changes = new(connection);
+        connection.Capture = History is null && Cluster is null ? _changes : null;
         _schema = new(connection, _cache, _changes, foreignKeys);
         _state = new(connection);
         _changeLog = new(connection, _changes);
@@ -331,26 +332,10 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public IReadOnlyList<StatementResult> Replay(LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption = default)
     {
-        switch (Apply(write, ordinal, collectRows, interruption))
-        {
-            case WriteOutcome.Succeeded { Effect: var effect, Results: var results } when effect == write.Effect:
-                return results;
-            case WriteOutcome.Succeeded { Effect: var effect }:
-                throw Differed(
-                    ordinal,
-                    $"the leader changed {write.Effect.RowsAffected} rows with last id {write.Effect.LastInsertId}, "
-                        + $"this node {effect.RowsAffected} rows with last id {effect.LastInsertId}",
-                    EffectDigest.Of(ordinal, effect)
-                );
-            case WriteOutcome.Failed { Failure: var failure }:
-                throw Differed(
-                    ordinal,
-                    $"it succeeded on the leader but failed on this node: {failure.Detail}",
-                    EffectDigest.Of(ordinal, failure)
-                );
-            case var outcome:
-                throw new System.Diagnostics.UnreachableException(outcome.GetType().Name);
-        }
+        var outcome = Apply(write, ordinal, collectRows, interruption);
+        return EffectDigest.OfDifference(ordinal, write.Effect, outcome) is { } digest
+            ? throw Differed(write, ordinal, outcome, digest)
+            : ((WriteOutcome.Succeeded)outcome).Results;
     }
 
     /// <summary>
@@ -728,20 +713,16 @@ internal sealed class DatabaseWriter : IDisposable
         }
     }
 
-    /// <summary>
-    /// Starts or stops capturing changes. SQLite compiles statements differently for that, so they are compiled again if the setting
-    /// differs from the last entry's. Their effect is the same.
-    /// </summary>
+    /// <summary>Prepares the connection for the entry's rules, and for capturing its changes.</summary>
     private void BeginChanges()
     {
-        var isWanted = _entry.ChangesBytesMax > 0;
-        if (_entry.ChangesBytesMax is not null && isWanted != _connection.Capture is not null)
+        if (_connection.Authorizer.Protocol != _entry.Protocol)
         {
+            // The cached statements were compiled by other rules.
             _schema.ClearCaches();
-            _connection.Capture = isWanted ? _changes : null;
+            _connection.Authorizer.Protocol = _entry.Protocol;
         }
 
-        _connection.Authorizer.Protocol = _entry.Protocol;
         _changeLog.Begin(_entry, _previousIndex, HasContent);
     }
 
@@ -749,16 +730,38 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal void ReplaceChanges() => _changeLog.Replaced(_entry.Index);
 
-    private ReplayMismatchException Differed(int ordinal, string how, ulong effect) =>
-        new(
-            $"The content of {_connection.Path} differs from the leader's. At entry {_entry.Index}, write "
-                + $"{ordinal}: {how}. The entry was not "
-                + $"committed; the file remains at entry {AppliedIndex}.",
+    private ReplayMismatchException Differed(LoggedWrite write, int ordinal, WriteOutcome outcome, ulong digest)
+    {
+        const int StatementCountMax = 5;
+        var how = outcome switch
+        {
+            WriteOutcome.Succeeded { Effect: var effect } when effect with { Hash = write.Effect.Hash } != write.Effect =>
+                $"the leader changed {write.Effect.RowsAffected} rows with last id {write.Effect.LastInsertId}, "
+                    + $"this node {effect.RowsAffected} rows with last id {effect.LastInsertId}",
+            WriteOutcome.Failed { Failure: var failure } => $"it succeeded on the leader but failed on this node: {failure.Detail}",
+            _ => "it wrote other rows or definitions than on the leader",
+        };
+
+        // Without their values, which do not belong into a log file.
+        string[] statements =
+        [
+            .. write
+                .Command.Statements.Where(s => s.Sql.Length > 0)
+                .Select(s => Statement.Quote(SqlNormalizer.Normalize(s.Sql)))
+                .Distinct()
+                .Take(StatementCountMax + 1)
+                .Select((sql, i) => i < StatementCountMax ? sql : "and more"),
+        ];
+        return new(
+            $"The content of {Path} differs from the leader's. At entry {_entry.Index}, write {ordinal}: {how}. "
+                + (statements.Length > 0 ? $"Its SQL: {string.Join(", ", statements)}. " : "")
+                + $"The entry was not committed; the file remains at entry {AppliedIndex}.",
             _entry.Index,
             ordinal,
-            effect
+            digest
         )
         {
-            Path = _connection.Path,
+            Path = Path,
         };
+    }
 }

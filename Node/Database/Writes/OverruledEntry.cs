@@ -37,12 +37,7 @@ internal sealed class OverruledEntry(WriteBatch batch, IEnumerable<int> ordinals
         {
             _outcomes[i] = apply(i);
             Error ??= _outcomes[i] is WriteOutcome.Failed { Failure: { Code: not FailureCode.Constraint } error } ? error : null;
-            Difference ??= _outcomes[i] switch
-            {
-                WriteOutcome.Failed { Failure: var failure } => EffectDigest.Of(i, failure),
-                WriteOutcome.Succeeded { Effect: var effect } when effect != batch.Writes[i].Effect => EffectDigest.Of(i, effect),
-                _ => null,
-            };
+            Difference ??= EffectDigest.OfDifference(i, batch.Writes[i].Effect, _outcomes[i]);
             if (writer.TransactionLost)
             {
                 // SQLite has rolled back the earlier writes too, for example because of ON CONFLICT ROLLBACK.

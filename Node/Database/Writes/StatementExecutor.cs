@@ -184,6 +184,7 @@ internal sealed class StatementExecutor(
             {
                 connection.HasUsedTemporaryTables |= kind == StatementKind.TemporarySchema;
                 schema.OnChanging();
+                changes.OnSchemaChanging();
             }
 
             var virtualTables = schema.VirtualTables;

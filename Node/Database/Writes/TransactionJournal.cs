@@ -189,13 +189,8 @@ internal sealed record InteractiveStep(
     bool ContinuesRowid
 )
 {
-    private const int QuotedLengthMax = 200;
-
     /// <summary>The beginning of its SQL, in quotes, for errors.</summary>
-    public string Quoted =>
-        Statement.Sql.Length <= QuotedLengthMax
-            ? $"\"{Statement.Sql}\""
-            : $"\"{string.Concat(Statement.Sql.EnumerateRunes().Take(QuotedLengthMax))}...\"";
+    public string Quoted => Statement.Quote(Statement.Sql);
 
     /// <summary>A statement that has counters, with another last inserted rowid.</summary>
     public static Statement WithRowid(Statement statement, long? rowid) =>

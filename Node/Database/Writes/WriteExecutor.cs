@@ -235,7 +235,7 @@ internal sealed class WriteExecutor(
             _receipts.Store(command, entry);
         }
 
-        savepoint.Release(entry);
+        effect = effect with { Hash = savepoint.Release(entry) };
         return new WriteOutcome.Succeeded(results, effect)
         {
             Summary = statements.Summary,
@@ -272,7 +272,7 @@ internal sealed class WriteExecutor(
             _receipts.Store(command, entry);
         }
 
-        savepoint.Release(entry);
+        effect = effect with { Hash = savepoint.Release(entry) };
         return new WriteOutcome.Succeeded(results, effect);
     }
 

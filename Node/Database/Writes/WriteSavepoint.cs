@@ -62,12 +62,13 @@ internal sealed class WriteSavepoint(
         }
 
         connection.LastInsertId = 0;
-        changes.BeginWrite(ordinal, command?.IdempotencyKey);
+        changes.BeginWrite(ordinal, command?.IdempotencyKey, isHashed: command is not null && entry.Protocol >= ProtocolVersion.RowHashes);
         _mark = changes.Mark();
     }
 
     /// <summary>Ends a write that succeeded.</summary>
-    public void Release(EntryContext entry)
+    /// <returns>Its <see cref="WriteEffect.Hash"/>.</returns>
+    public ulong Release(EntryContext entry)
     {
         if (connection.InTransaction)
         {
@@ -79,6 +80,8 @@ internal sealed class WriteSavepoint(
             changeLog.StoreCompletePieces(entry);
             End();
         }
+
+        return changes.FinishHash();
     }
 
     /// <summary>Rolls back a write, if necessary with the whole transaction. Does nothing if SQLite has already done that.</summary>

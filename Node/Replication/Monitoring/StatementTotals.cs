@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using DistDb.Node.Commands;
 
 namespace DistDb.Node.Replication.Monitoring;
 

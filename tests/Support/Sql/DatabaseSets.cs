@@ -45,6 +45,7 @@ internal static class DatabaseSets
 
             var batch = new WriteBatch(context.TimeMs, context.Seed, writes)
             {
+                Protocol = context.Protocol,
                 Scope = scope,
                 Previous = entry.Previous,
                 ChangesBytesMax = context.ChangesBytesMax ?? 0,

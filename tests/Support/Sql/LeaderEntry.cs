@@ -23,9 +23,9 @@ internal sealed class LeaderEntry
 
     public WriteOutcome Execute(string sql) => Execute(new WriteCommand { Statements = [TestDatabase.Sql(sql)], Client = "127.0.0.1" });
 
-    public WriteOutcome Execute(WriteCommand command)
+    public WriteOutcome Execute(WriteCommand command, WriteRights? rights = null, TimeSpan? limit = null)
     {
-        var outcome = _writer.Execute(command, Writes.Count, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
+        var outcome = _writer.Execute(command, Writes.Count, rights ?? new(MayChangeSchema: true), limit ?? Timeout.InfiniteTimeSpan);
         if (outcome is WriteOutcome.Succeeded succeeded)
         {
             Writes.Add(new(command, succeeded.Effect));
@@ -42,9 +42,9 @@ internal sealed class LeaderEntry
     }
 
     /// <summary>Begins the entry on a replica, and executes its writes.</summary>
-    public void ReplayOn(DatabaseWriter replica)
+    public void ReplayOn(DatabaseWriter replica, EntryContext? context = null)
     {
-        replica.Begin(_context);
+        replica.Begin(context ?? _context);
         foreach (var (ordinal, write) in Writes.Index())
         {
             replica.Replay(write, ordinal, collectRows: false);

@@ -82,6 +82,15 @@ internal sealed class TestDatabase : IDisposable
 
     public WriteOutcome Execute(string sql, params SqlValue[] parameters) => Execute(Command(Sql(sql, parameters)));
 
+    /// <summary>Returns the writes of the next entry as a leader would log them, and changes nothing.</summary>
+    public List<LoggedWrite> Log(params WriteCommand[] commands)
+    {
+        var entry = new LeaderEntry(Writer, NextEntry());
+        Array.ForEach(commands, command => entry.Execute(command).Should().BeOfType<WriteOutcome.Succeeded>());
+        Writer.Rollback();
+        return entry.Writes;
+    }
+
     /// <summary>Executes statements that must succeed.</summary>
     public void Do(params string[] statements)
     {
@@ -107,9 +116,11 @@ internal sealed class TestDatabase : IDisposable
     public SqlValue Value(string sql, params SqlValue[] parameters) => Rows(sql, parameters).Rows.Single().Single();
 
     /// <summary>Closes and reopens the writer, like a restart.</summary>
-    public void Restart()
+    /// <param name="whileClosed">Can replace the file.</param>
+    public void Restart(Action? whileClosed = null)
     {
         Writer.Dispose();
+        whileClosed?.Invoke();
         Writer = DatabaseWriter.Open(Path, _options);
     }
 

@@ -380,6 +380,50 @@ public sealed class ChangeFeedTests : IDisposable
         Told(3).Should().Equal("insert t rowid=3: x=3");
     }
 
+    [Theory]
+    [InlineData("PRIMARY KEY (a, a, b))", "a=1 b=2")]
+    [InlineData("PRIMARY KEY (b, b, b, a))", "b=2 a=1")]
+    [InlineData("PRIMARY KEY (a, a COLLATE NOCASE, b)) WITHOUT ROWID", "a=1 b=2")]
+    public void Key_can_repeat_a_column(string definition, string key)
+    {
+        _database.Do($"CREATE TABLE t(a, b, {definition}", "INSERT INTO t VALUES (1, 2)", "DELETE FROM t");
+
+        Told(1).Should().Equal($"insert t {key}: a=1 b=2", $"delete t {key}");
+    }
+
+    /// <summary>The hook of SQLite 3.53.4 reports NULL (findings/sqlite-hook-misses-added-default.sh).</summary>
+    [Theory]
+    [InlineData("TEXT NOT NULL DEFAULT 'open'", "", "'open'")]
+    [InlineData("TEXT DEFAULT open", "WITHOUT ROWID", "'open'")]
+    [InlineData("DEFAULT \"open\"", "", "'open'")]
+    [InlineData("TEXT DEFAULT 1.50", "", "'1.50'")]
+    [InlineData("REAL DEFAULT -2", "", "-2.0")]
+    [InlineData("DEFAULT true", "", "1")]
+    [InlineData("ANY DEFAULT '7'", "", "7")]
+    [InlineData("any DEFAULT '7'", "STRICT", "'7'")]
+    [InlineData("DEFAULT (CAST('a' AS BLOB))", "", "x'61'")]
+    public void Copied_row_has_the_default_of_a_column_that_was_added_later(string column, string options, string value)
+    {
+        _database.Do(
+            $"CREATE TABLE a(id INTEGER PRIMARY KEY) {options}",
+            "INSERT INTO a VALUES (1)",
+            $"ALTER TABLE a ADD s {column}",
+            $"CREATE TABLE b(id INTEGER PRIMARY KEY, s {column}) {options}",
+            "INSERT INTO b SELECT * FROM a"
+        );
+
+        Say(_database.Value("SELECT s FROM b")).Should().Be(value);
+        Told(4).Should().Equal($"insert b id=1: id=1 s={value}");
+    }
+
+    [Fact]
+    public void Stored_null_is_not_replaced_by_the_default()
+    {
+        _database.Do("CREATE TABLE t(s DEFAULT 'open')", "INSERT INTO t VALUES (NULL)");
+
+        Told(1).Should().Equal("insert t rowid=1: s=NULL");
+    }
+
     [Fact]
     public void Cached_statements_record_changes_after_the_change_feed_is_enabled()
     {

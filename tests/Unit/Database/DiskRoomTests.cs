@@ -123,7 +123,7 @@ public sealed class DiskRoomTests : IDisposable
     [Fact]
     public void A_committed_write_that_does_not_fit_is_no_divergence_and_can_be_repeated()
     {
-        var write = new LoggedWrite(_database.Command(Sql(Insert(10))), new(RowsAffected: 100, LastInsertId: 100));
+        var write = _database.Log(_database.Command(Sql(Insert(10)))).Single();
         _otherBytes = 20 * MiB;
         using (new DiskScope(DiskUse.Replay))
         {

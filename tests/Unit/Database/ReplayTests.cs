@@ -17,14 +17,21 @@ public sealed class ReplayTests : IDisposable
     [Fact]
     public void Replay_with_the_same_effect_as_on_the_leader_returns_results()
     {
+        var writes = _database.Log(
+            _database.Command(Sql("INSERT INTO t(a) VALUES (5) RETURNING a")),
+            _database.Command(Sql("INSERT INTO t(a) VALUES (6) RETURNING a"))
+        );
         _database.Writer.Begin(_database.NextEntry());
-        Replay("INSERT INTO t(a) VALUES (5) RETURNING a", new(1, 1), collectRows: true)
+        Replay("INSERT INTO t(a) VALUES (5) RETURNING a", new(1, 1, writes[0].Effect.Hash), collectRows: true)
             .Single()
             .Rows!.Rows.Single()
             .Single()
             .Integer.Should()
             .Be(5);
-        Replay("INSERT INTO t(a) VALUES (6) RETURNING a", new(1, 2), collectRows: false).Single().Rows.Should().BeNull();
+        Replay("INSERT INTO t(a) VALUES (6) RETURNING a", new(1, 2, writes[1].Effect.Hash), collectRows: false)
+            .Single()
+            .Rows.Should()
+            .BeNull();
         _database.Writer.Commit();
         _database.Value("SELECT sum(a) FROM t").Integer.Should().Be(11);
     }
@@ -53,8 +60,9 @@ public sealed class ReplayTests : IDisposable
     public void Replayed_idempotency_key_is_known_after_becoming_leader()
     {
         var command = _database.Command(Sql("INSERT INTO t(a) VALUES (5) RETURNING id"), "k");
+        var write = _database.Log(command).Single();
         _database.Writer.Begin(_database.NextEntry());
-        _database.Writer.Replay(new(command, new(1, 1)), 0, collectRows: false);
+        _database.Writer.Replay(write, 0, collectRows: false);
         _database.Writer.Commit();
         _database
             .Execute(command)
@@ -78,9 +86,10 @@ public sealed class ReplayTests : IDisposable
             Digest("INSERT INTO t VALUES (1, 1), (2, 1)", new(2, 2)),
             Digest("INSERT INTO nosuch VALUES (5)", new(1, 1)),
             Digest("INSERT INTO t(a) VALUES (5)", new(0, 0), ordinal: 1),
+            Digest("INSERT INTO t(a) VALUES (8)", new(0, 0)),
         ];
         digests.Should().OnlyHaveUniqueItems().And.NotContain(0UL);
-        Digest("INSERT INTO t(a) VALUES (8)", new(3, 3)).Should().Be(digests[0], "what the leader recorded is no part of it");
+        Digest("INSERT INTO t(a) VALUES (5)", new(3, 3)).Should().Be(digests[0], "what the leader recorded is no part of it");
     }
 
     [Fact]

@@ -133,6 +133,7 @@ public sealed class SchemaLimitTests : IDisposable
     {
         // The statement that fails reads the table's columns. With a virtual table, they never come from ChangedTableCache.
         _db.Do("CREATE VIRTUAL TABLE v USING rtree(id, low, high)", "CREATE TABLE t(a)");
+        _db.Restart();
         var connection = ConnectionOf(_db.Writer);
         var max = connection.Sqlite.sqlite3_limit(connection.Handle, LimitVariableNumber, 0);
 

@@ -190,7 +190,7 @@ public sealed class SqlFeatureTests : IDisposable
 
     private void Replicate(WriteCommand command, WriteEffect effect, EntryContext entry)
     {
-        var bytes = LogCommandCodec.Encode(new WriteBatch(entry.TimeMs, entry.Seed, [new(command, effect)]));
+        var bytes = LogCommandCodec.Encode(new WriteBatch(entry.TimeMs, entry.Seed, [new(command, effect)]) { Protocol = entry.Protocol });
         _restless.Restart();
         foreach (var replica in (TestDatabase[])[_steady, _restless])
         {

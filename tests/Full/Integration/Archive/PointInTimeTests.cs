@@ -418,6 +418,21 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Restore_stops_at_an_entry_that_writes_other_values()
+    {
+        Sql("main", "CREATE TABLE t AS SELECT 1 AS a");
+        var backup = BackUp("main");
+        Sql("main", "UPDATE t SET a = a + 1");
+        _archiver.Sweep(isLast: true);
+        using (var connection = PlainSqlite.Open(backup))
+        {
+            PlainSqlite.Run(connection, "UPDATE t SET a = 5");
+        }
+
+        Refusal(backup, PointInTimeTarget.Last).Should().StartWith($"Entry {_log.LastIndex.Value} had a different result");
+    }
+
+    [Fact]
     public async Task Entry_whose_commit_an_extension_has_rejected_is_replayed_without_its_writes()
     {
         await TestModule.CompileAsync(Place("extensions"));

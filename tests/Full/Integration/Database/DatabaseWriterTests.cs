@@ -27,7 +27,7 @@ public sealed class DatabaseWriterTests : IDisposable
         var outcome = _database.Execute("INSERT INTO t(a) VALUES (?), (?)", SqlValue.From("x"), SqlValue.From("y"));
 
         var succeeded = outcome.Should().BeOfType<WriteOutcome.Succeeded>().Subject;
-        succeeded.Effect.Should().Be(new WriteEffect(2, 2));
+        succeeded.Effect.Should().BeEquivalentTo(new { RowsAffected = 2, LastInsertId = 2 });
         succeeded.Results.Should().ContainSingle().Which.Should().Be(new StatementResult(2, 2, null));
         _database.Rows("SELECT a FROM t ORDER BY id").Rows.Select(row => row[0].Text).Should().Equal("x", "y");
 
@@ -94,7 +94,7 @@ public sealed class DatabaseWriterTests : IDisposable
         results[3].Rows!.Columns.Should().Equal("id", "a");
         results[3].Rows!.Types.Should().Equal("INTEGER", "TEXT");
         results[3].Rows!.Rows.Select(row => row[1].Text).Should().Equal("x!", "y!");
-        ((WriteOutcome.Succeeded)outcome).Effect.Should().Be(new WriteEffect(4, 2));
+        ((WriteOutcome.Succeeded)outcome).Effect.Should().BeEquivalentTo(new { RowsAffected = 4, LastInsertId = 2 });
     }
 
     [Theory]

@@ -23,6 +23,21 @@ public sealed class InnerTableTests : IDisposable
     }
 
     [Fact]
+    public async Task Row_that_an_extension_changes_in_place_is_hashed_with_its_new_value()
+    {
+        using var database = await CreateWithModuleAsync();
+        database.Do("CREATE VIRTUAL TABLE v USING tally", "CREATE TABLE t AS SELECT '' AS a");
+
+        HashAfter("text").Should().Be(HashAfter("next")).And.NotBe(HashAfter("test"));
+
+        ulong HashAfter(string value)
+        {
+            database.Do($"UPDATE t SET a = '{value}'");
+            return database.Log(database.Command(TestDatabase.Sql("INSERT INTO v VALUES (-3)"))).Single().Effect.Hash;
+        }
+    }
+
+    [Fact]
     public async Task Handle_that_an_extension_leaves_open_fails_only_its_write()
     {
         using var database = await CreateWithModuleAsync();

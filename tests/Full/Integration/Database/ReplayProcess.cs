@@ -35,7 +35,7 @@ internal static class ReplayProcess
                     continue;
                 }
 
-                writer.Begin(new(index, batch.TimeMs, batch.Seed, batch.ChangesBytesMax));
+                writer.Begin(EntryContext.Of(index, batch));
                 for (var i = 0; i < batch.Writes.Count; i++)
                 {
                     writer.Replay(batch.Writes[i], i, collectRows: false);

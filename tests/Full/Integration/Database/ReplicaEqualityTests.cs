@@ -107,7 +107,10 @@ public sealed class ReplicaEqualityTests(ITestOutputHelper output)
             }
 
             writer.Commit();
-            LogFile.Append(file, new(context.TimeMs, context.Seed, entry.Writes) { ChangesBytesMax = ChangesBytesMax });
+            LogFile.Append(
+                file,
+                new(context.TimeMs, context.Seed, entry.Writes) { ChangesBytesMax = ChangesBytesMax, Protocol = context.Protocol }
+            );
         }
     }
 

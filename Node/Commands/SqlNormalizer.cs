@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using DistDb.Data.Core;
 
-namespace DistDb.Node.Replication.Monitoring;
+namespace DistDb.Node.Commands;
 
 /// <summary>
 /// Gives statements that differ only in their values the same text: literals and parameters become <c>?</c>, lists of them become one, and
