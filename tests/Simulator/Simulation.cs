@@ -35,6 +35,7 @@ internal sealed class Simulation
             new BankWorkload(cluster),
             new LedgerWorkload(cluster),
             new BulkWorkload(cluster),
+            new ReportWorkload(cluster),
             new DatabaseWorkload(cluster),
             new ShopWorkload(cluster),
             new TokenWorkload(cluster),

@@ -1,0 +1,36 @@
+using DistDb.Node.Commands;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>
+/// Fills a table or a full-text index from a join without an order, between statements that only the leader compiles. The cluster checks
+/// the result: a node that reports another hash fails the run, unless a fault has changed a file.
+/// </summary>
+internal sealed class ReportWorkload(RandomCluster cluster) : Workload(cluster)
+{
+    private readonly bool _hasVirtualTable = cluster.Random.Next(4) == 0;
+
+    public override IReadOnlyList<string> Schema =>
+        [
+            "CREATE TABLE report_sizes AS SELECT value AS size FROM json_each('[1, 2]')",
+            "CREATE TABLE report_items AS SELECT value AS item FROM json_each('[1, 2, 3, 4, 5, 6]')",
+            "ANALYZE report_sizes",
+            "ANALYZE report_items",
+            // A virtual table rules out shared commits and early answers, which most runs must still have.
+            _hasVirtualTable ? "CREATE VIRTUAL TABLE report USING fts5(line)" : "CREATE TABLE report(line)",
+        ];
+
+    public override IEnumerable<Task> Start(CancellationToken stop) => [RepeatAsync(WriteAsync, 1, stop)];
+
+    private async Task WriteAsync()
+    {
+        var database = Random.Pick(RandomCluster.Databases);
+        await SendAsync(
+            RandomCluster.Write(database, "EXPLAIN QUERY PLAN CREATE INDEX unused ON report_sizes(size)"),
+            FailureCode.BadRequest
+        );
+        await SendAsync(
+            RandomCluster.Write(database, "DELETE FROM report", "INSERT INTO report SELECT size || item FROM report_sizes, report_items")
+        );
+    }
+}

@@ -1,0 +1,222 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Writes;
+using DistDb.Tests.Support.Sql;
+
+namespace DistDb.Tests.Unit.Database;
+
+/// <summary>
+/// Statements whose result in SQLite 3.53.4 depends on the connection or the process. <see cref="ConnectionOracleTests"/> searches for more.
+/// </summary>
+public sealed class ConnectionStateTests : IDisposable
+{
+    private const string Join = "SELECT s.n || i.n FROM sizes s, items i";
+    private const string CreateIndex = "CREATE INDEX a ON sizes(n)";
+    private const string SevenIds = "SELECT * FROM a, a b, a c, a d, a e, a f, a g";
+
+    private readonly TestDatabase _database = new() { ChangesBytesMax = 1 << 20 };
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), withoutForeignKeys: false) { IsConcurrent = true };
+
+    public static TheoryData<string> UnexecutedIndexes =>
+        [CreateIndex, $"EXPLAIN QUERY PLAN {CreateIndex}", $"{CreateIndex}; SELECT 1", $"PRAGMA result_info('{CreateIndex}')"];
+
+    public void Dispose() => _database.Dispose();
+
+    [Theory]
+    [MemberData(nameof(UnexecutedIndexes))]
+    public void Refused_index_does_not_change_the_order_of_a_write(string sql)
+    {
+        CreateStatistics();
+
+        _database.Fail(_database.Command(TestDatabase.Sql(sql)), maySchema: false);
+
+        _database.Do($"INSERT INTO stock {Join}");
+        _database.Value("SELECT n FROM stock WHERE rowid = 2").Text.Should().Be("S2");
+    }
+
+    [Theory]
+    [MemberData(nameof(UnexecutedIndexes))]
+    public void Refused_index_does_not_change_the_order_within_a_transaction(string sql)
+    {
+        CreateStatistics();
+
+        Step(sql);
+
+        Step(Join).Result!.Rows!.Rows[1][0].Text.Should().Be("S2");
+    }
+
+    [Theory]
+    [MemberData(nameof(UnexecutedIndexes))]
+    public void Refused_index_does_not_change_the_order_of_a_query(string sql)
+    {
+        CreateStatistics();
+
+        _database.Query(sql);
+
+        _database.Rows(Join).Rows[1][0].Text.Should().Be("S2");
+    }
+
+    [Theory]
+    [InlineData($"CREATE TABLE report AS {SevenIds}")]
+    [InlineData($"CREATE TABLE report AS SELECT * FROM ({SevenIds})")]
+    [InlineData($"CREATE VIEW v AS {SevenIds}", "CREATE TABLE report AS SELECT * FROM v")]
+    [InlineData($"CREATE TEMP TABLE t AS {SevenIds}", "CREATE TABLE report AS SELECT * FROM t")]
+    public void Columns_with_equal_names_are_numbered_in_order(params string[] statements)
+    {
+        _database.Do("CREATE TABLE a AS SELECT 1 AS id");
+
+        Transaction([.. statements, "UPDATE report SET [id:6] = 2"]);
+
+        ColumnsOf("report").Should().Be("id,id:1,id:2,id:3,id:4,id:5,id:6");
+    }
+
+    [Fact]
+    public void Chosen_names_with_numbers_are_kept()
+    {
+        _database.Do("CREATE TABLE a([port:4], [port:80])", "CREATE TABLE IF NOT EXISTS a(x)", "CREATE TABLE b AS SELECT * FROM a");
+
+        ColumnsOf("b").Should().Be("port:4,port:80");
+    }
+
+    [Theory]
+    [InlineData("fts4(a)")]
+    [InlineData("rtree(id, low, high)")]
+    public void First_use_of_a_virtual_table_can_describe_it(string module)
+    {
+        _database.Do("CREATE TABLE t(a)", $"CREATE VIRTUAL TABLE f USING {module}");
+        _database.Restart();
+
+        Transaction("INSERT INTO t VALUES (1)", "PRAGMA table_info(f)").Results[1].Rows!.Rows.Should().NotBeEmpty();
+    }
+
+    [Fact]
+    public void First_use_of_an_r_tree_is_summarized_as_the_statement_of_the_client()
+    {
+        _database.Do("CREATE VIRTUAL TABLE r USING rtree(id, low, high)");
+        _database.Restart();
+
+        Transaction("DELETE FROM r").Summary.Should().Be(new StatementSummary("DELETE", "r"));
+    }
+
+    [Fact]
+    public void Unrelated_write_does_not_conflict_with_a_delete_from_an_r_tree()
+    {
+        _database.Do("CREATE TABLE t(a)", "CREATE VIRTUAL TABLE r USING rtree(id, low, high)", "INSERT INTO r VALUES (1, 2, 3), (2, 3, 4)");
+        var transaction = new TransactionJournal(new(Guid.NewGuid()), withoutForeignKeys: false)
+        {
+            IsConcurrent = true,
+            HidesRowids = true,
+        };
+        var delete = TestDatabase.Sql("DELETE FROM r WHERE id = 1") with { Counters = new(0, 0) };
+        _database.Writer.Step(transaction, delete, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
+
+        _database.Do("INSERT INTO t VALUES (1)");
+
+        _database.Writer.Begin(_database.NextEntry());
+        _database.Writer.Confirm(transaction, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Should().BeNull();
+    }
+
+    [Theory]
+    [InlineData(";PRAGMA short_column_names=''")]
+    [InlineData("\ufeffPRAGMA short_column_names=''")]
+    [InlineData("PRAGMA short_column_names=''; SELECT 1")]
+    [InlineData("EXPLAIN PRAGMA short_column_names('')")]
+    [InlineData("PRAGMA result_info(';PRAGMA short_column_names=''''')")]
+    [InlineData("PRAGMA result_info('EXPLAIN PRAGMA short_column_names=''''')")]
+    public void Empty_value_changes_no_setting(string sql)
+    {
+        _database.Query(sql).Should().BeOfType<ReadOutcome.Failed>();
+        Step(sql).Failure.Should().NotBeNull();
+
+        _database.Value("PRAGMA short_column_names").Integer.Should().Be(1);
+        Step("PRAGMA short_column_names").Result!.Rows!.Rows[0][0].Integer.Should().Be(1);
+    }
+
+    [Fact]
+    public void Empty_statements_hide_no_keyword()
+    {
+        _database.Do(";VACUUM", "; CREATE VIEW v AS SELECT name FROM sqlite_master");
+
+        _database.Value("SELECT sql FROM sqlite_master").Text.Should().Be("CREATE VIEW v AS SELECT name FROM sqlite_master");
+    }
+
+    [Fact]
+    public void Hidden_column_of_fts5_does_not_count_earlier_searches()
+    {
+        const string Insert = "INSERT INTO o SELECT notes FROM notes";
+        _database.Do("CREATE TABLE o(a)", "CREATE VIRTUAL TABLE notes USING fts5(a)", "INSERT INTO notes VALUES ('milk')", Insert);
+
+        Step(Insert);
+        _database.Do(Insert);
+
+        _database.Value("SELECT group_concat(a) FROM o").Text.Should().Be("1,1");
+    }
+
+    [Theory]
+    [InlineData("INSERT INTO t SELECT name FROM v")]
+    [InlineData("INSERT INTO t SELECT count(*) FROM ones")]
+    [InlineData("CREATE TABLE u AS SELECT * FROM v")]
+    [InlineData("CREATE TABLE u AS SELECT count(*) FROM ones")]
+    [InlineData("CREATE TABLE u AS SELECT (1, 2, 3, 4, 5) IN sqlite_master")]
+    [InlineData("DELETE FROM t")]
+    public void Write_cannot_see_internal_tables_in_the_schema(string sql)
+    {
+        _database.Do(
+            "CREATE TABLE t(a)",
+            "CREATE VIEW v AS SELECT * FROM sqlite_master",
+            "CREATE VIEW ones AS SELECT 1 FROM SQLITE_SCHEMA",
+            "CREATE TRIGGER g AFTER DELETE ON t BEGIN INSERT INTO t SELECT name FROM sqlite_schema; END"
+        );
+
+        _database.Fail(sql).Detail.Should().StartWith("A write cannot read sqlite_master");
+
+        Step("SELECT name FROM v").Failure.Should().BeNull("the query is not logged");
+        _database.Do("INSERT INTO t SELECT name FROM sqlite_master", "ALTER TABLE t RENAME a TO b");
+        _database
+            .Execute(_database.Command(TestDatabase.Sql(sql)), entry: OldEntry())
+            .Should()
+            .BeOfType<WriteOutcome.Succeeded>("logs of 0.4 can contain it");
+    }
+
+    [Theory]
+    [InlineData($"CREATE TABLE report AS {SevenIds}")]
+    [InlineData("CREATE TABLE t(a, b, PRIMARY KEY (a, a, b))")]
+    [InlineData(";PRAGMA defer_foreign_keys = ON")]
+    public void What_older_followers_cannot_repeat_waits_for_the_upgrade(string sql)
+    {
+        _database.Do("CREATE TABLE a(id)");
+        var command = _database.Transaction(TestDatabase.Sql(sql), TestDatabase.Sql("DELETE FROM a"));
+
+        _database
+            .Execute(command, entry: OldEntry())
+            .Should()
+            .BeOfType<WriteOutcome.Failed>()
+            .Which.Failure.Detail.Should()
+            .Contain("only after the upgrade");
+        _database.Execute(command).Should().BeOfType<WriteOutcome.Succeeded>();
+    }
+
+    private EntryContext OldEntry() => _database.NextEntry() with { Protocol = ProtocolVersion.First };
+
+    private string ColumnsOf(string table) => _database.Value($"SELECT group_concat(name) FROM pragma_table_info('{table}')").Text;
+
+    private WriteOutcome.Succeeded Transaction(params string[] statements) =>
+        _database
+            .Execute(_database.Transaction([.. statements.Select(sql => TestDatabase.Sql(sql))]))
+            .Should()
+            .BeOfType<WriteOutcome.Succeeded>()
+            .Subject;
+
+    private StepOutcome Step(string sql) =>
+        _database.Writer.Step(_transaction, TestDatabase.Sql(sql), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
+
+    private void CreateStatistics() =>
+        _database.Do(
+            "CREATE TABLE sizes(n)",
+            "CREATE TABLE items(n)",
+            "CREATE TABLE stock(n)",
+            "INSERT INTO sizes VALUES ('S'), ('L')",
+            "INSERT INTO items VALUES (1), (2), (3), (4), (5), (6)",
+            "ANALYZE"
+        );
+}
