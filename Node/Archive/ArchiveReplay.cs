@@ -268,7 +268,7 @@ internal sealed class ArchiveReplay : IDisposable
                 "" => "They had none, so leave out --extensions.",
                 var extensions => $"Add --extensions with their files ({extensions}).",
             };
-            return $"one of its writes fails here ({error.Detail.TrimEnd('.')}), perhaps because of other extensions. {advice}";
+            return $"one of its writes fails here ({error.Detail.TrimEnd('.')}). The nodes may have used other extensions. {advice}";
         }
 
         // In entries of old versions, which wrote several databases, the difference may have been in another one.

@@ -413,7 +413,11 @@ public sealed class PointInTimeTests : IDisposable
         _archiver.Sweep(isLast: true);
         Refusal(backup, PointInTimeTarget.Last)
             .Should()
-            .Contain(otherResult is null ? $"Entry {told + 1} had a different result" : $"{told + 1}, and its result here is not theirs")
+            .StartWith(
+                otherResult is null
+                    ? $"Entry {told + 1} had a different result than in the cluster: "
+                    : $"The nodes have overruled their leader in entry {told + 1}, and its result here is not theirs."
+            )
             .And.Contain($"Points up to entry {told} can be restored");
     }
 
@@ -463,7 +467,7 @@ public sealed class PointInTimeTests : IDisposable
         _archiver.Sweep(isLast: true);
         var later = () =>
             PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, path + 2, extensions, null, null, default);
-        later.Should().Throw<PointInTimeException>().WithMessage("*rejected the commit*other extensions*");
+        later.Should().Throw<PointInTimeException>().WithMessage("*rejected the commit*). The nodes may have used other extensions. *");
     }
 
     [Theory]
