@@ -27,6 +27,16 @@ public sealed class ConstraintCheckTests : IDisposable
         _database.Fail($"ALTER TABLE t ADD CHECK ({call} IS NOT NULL)").Code.Should().Be(FailureCode.Forbidden);
     }
 
+    /// <summary>SQLite 3.54 accepts it. When this fails, update docs/sqlite.md.</summary>
+    [Fact]
+    public void New_constraint_is_rejected_if_it_is_null_for_an_existing_row()
+    {
+        _database.Do("INSERT INTO t VALUES (NULL)");
+
+        _database.Fail("ALTER TABLE t ADD CHECK (a > 0)").Code.Should().Be(FailureCode.Constraint);
+        _database.Do("ALTER TABLE t ADD CHECK (a IS NULL OR a > 0)");
+    }
+
     [Fact]
     public void Constraints_of_new_columns_use_the_random_values_of_the_entry()
     {
