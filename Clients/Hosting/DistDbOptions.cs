@@ -75,6 +75,12 @@ public sealed class DistDbOptions
     public bool ContinueAfterConflict { get; set; }
 
     /// <summary>
+    /// Whether this node keeps the cluster compatible with the previous release of DistDb, so that a deployment can be rolled back.
+    /// Default: false, so downgrades end as soon as all instances have this release.
+    /// </summary>
+    public bool PostponeUpgrade { get; set; }
+
+    /// <summary>
     /// How long a request waits for a majority, and the time limit of statements without their own. The application's commands have their
     /// command timeout, up to 6 hours. Default: 30 s.
     /// </summary>

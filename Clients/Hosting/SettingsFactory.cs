@@ -155,6 +155,7 @@ internal static class SettingsFactory
         {
             SchemaPolicy = SchemaPolicy.Forward,
             RequestTimeout = options.RequestTimeout,
+            Maintenance = new() { PostponesUpgrade = options.PostponeUpgrade },
             Transactions = new()
             {
                 Lifetime = options.TransactionLifetime,

@@ -10,6 +10,9 @@ internal sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogCom
 {
     /// <summary>Which nodes accept schema changes at first.</summary>
     public SchemaPolicy SchemaPolicy { get; init; }
+
+    /// <summary>The cluster's first <see cref="ProtocolVersion"/>. A recovered cluster keeps its own if that is newer.</summary>
+    public int Protocol { get; init; } = ProtocolVersion.First;
 }
 
 /// <summary>

@@ -13,6 +13,8 @@ namespace DistDb.Node.Commands;
 ///            time: signed, scope, previous entry: signed, seed: 8 bytes, changes bytes max: signed,
 ///            parts: byte (1 history, 2 remembered, 4 protocol), [protocol: signed], [remembered bytes max: signed], [history],
 ///            count, count x (write, [summary])
+///   kind 3   bootstrap with a later protocol than 17
+///            as kind 1, protocol: signed
 /// scope      lane: text, is exclusive: bool, count, count x other lane: text
 /// history    rows max: signed, age max: signed, count, count x (node: signed, address: text)
 /// summary    operation: text (empty for no summary), table: optional text
@@ -44,6 +46,7 @@ namespace DistDb.Node.Commands;
 ///            16 drop the file that a move has left: name: text, id: 16 bytes
 ///            17 load a copy of a template: as 8, template: text
 ///            18 end the restore of a cluster: as 4, tokens
+///            19 use a protocol version: signed
 /// arrival    id: 16 bytes, source: 16 bytes, tokens, count, count x operation 11
 /// tokens     count, count x (operation 5, time: signed)
 /// optional   has value: bool, [text]
@@ -60,6 +63,7 @@ internal static class LogCommandCodec
 {
     private const byte KindBootstrap = 1;
     private const byte KindWriteBatch = 2;
+    private const byte KindBootstrapWithProtocol = 3;
     private const byte FlagTransaction = 1;
     private const byte FlagKey = 2;
     private const byte FlagOperation = 4;
@@ -89,6 +93,7 @@ internal static class LogCommandCodec
     private const byte OperationDropMoved = 16;
     private const byte OperationLoadCopy = 17;
     private const byte OperationDropWithTokens = 18;
+    private const byte OperationUseProtocol = 19;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte BatchProtocol = 4;
@@ -106,10 +111,16 @@ internal static class LogCommandCodec
         switch (command)
         {
             case BootstrapCommand bootstrap:
-                writer.WriteByte(KindBootstrap);
+                var hasProtocol = bootstrap.Protocol != ProtocolVersion.First;
+                writer.WriteByte(hasProtocol ? KindBootstrapWithProtocol : KindBootstrap);
                 writer.WriteRaw(bootstrap.ClusterId.ToByteArray());
                 writer.WriteOptionalText(bootstrap.Sqlite);
                 writer.WriteByte((byte)bootstrap.SchemaPolicy);
+                if (hasProtocol)
+                {
+                    writer.WriteSigned(bootstrap.Protocol);
+                }
+
                 break;
             case WriteBatch batch:
                 WriteBatch(writer, batch);
@@ -127,10 +138,8 @@ internal static class LogCommandCodec
         var reader = new WireReader(bytes);
         LogCommand command = reader.ReadByte() switch
         {
-            KindBootstrap => new BootstrapCommand(new Guid(reader.ReadRaw(16)), reader.ReadOptionalText())
-            {
-                SchemaPolicy = (SchemaPolicy)reader.ReadByte(),
-            },
+            KindBootstrap => ReadBootstrap(ref reader),
+            KindBootstrapWithProtocol => ReadBootstrap(ref reader) with { Protocol = ReadProtocol(ref reader) },
             KindWriteBatch => ReadBatch(ref reader, isForHistory: false)!,
             var kind => throw new InvalidDataException($"Unknown log entry kind {kind}; it may have been written by a newer version."),
         };
@@ -343,6 +352,10 @@ internal static class LogCommandCodec
                 writer.WriteByte(OperationPromote);
                 writer.WriteSigned(promote.Node);
                 break;
+            case UseProtocolOperation protocol:
+                writer.WriteByte(OperationUseProtocol);
+                writer.WriteSigned(protocol.Version);
+                break;
             case SetSchemaPolicyOperation set:
                 writer.WriteByte(OperationSetSchemaPolicy);
                 writer.WriteByte((byte)set.Policy);
@@ -496,12 +509,21 @@ internal static class LogCommandCodec
         return tokens;
     }
 
+    private static BootstrapCommand ReadBootstrap(ref WireReader reader) =>
+        new(new Guid(reader.ReadRaw(16)), reader.ReadOptionalText()) { SchemaPolicy = (SchemaPolicy)reader.ReadByte() };
+
+    private static int ReadProtocol(ref WireReader reader) =>
+        reader.ReadInt32() is var version && version is >= ProtocolVersion.First and <= ProtocolVersion.Current
+            ? version
+            : throw new InvalidDataException($"Unknown protocol version {version}; it may have been written by a newer version.");
+
     private static SavedQuery ReadQuery(ref WireReader reader) => new(reader.ReadText(), reader.ReadText(), reader.ReadText());
 
     private static Operation ReadOperation(ref WireReader reader) =>
         reader.ReadByte() switch
         {
             OperationPromote => new PromoteOperation(reader.ReadInt32()),
+            OperationUseProtocol => new UseProtocolOperation(ReadProtocol(ref reader)),
             OperationSetSchemaPolicy => new SetSchemaPolicyOperation((SchemaPolicy)reader.ReadByte()),
             OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
             OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
@@ -748,14 +770,7 @@ internal static class LogCommandCodec
             throw new InvalidDataException($"a batch has the unknown parts {parts}");
         }
 
-        var protocol = (parts & BatchProtocol) != 0 ? reader.ReadInt32() : ProtocolVersion.First;
-        if (protocol is < ProtocolVersion.First or > ProtocolVersion.Current)
-        {
-            throw new InvalidDataException(
-                $"Unknown protocol version {protocol} of an entry; it may have been written by a newer version."
-            );
-        }
-
+        var protocol = (parts & BatchProtocol) != 0 ? ReadProtocol(ref reader) : ProtocolVersion.First;
         long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
         var hasHistory = (parts & BatchHistory) != 0;
         if (isForHistory && !hasHistory)

@@ -5,7 +5,7 @@ namespace DistDb.Node.Commands;
 /// </summary>
 internal abstract record Operation
 {
-    /// <summary>The <see cref="ProtocolVersion"/> that all members must support before this operation may be in the log.</summary>
+    /// <summary>The <see cref="ProtocolVersion"/> that the cluster must use before this operation may be in the log.</summary>
     public virtual int Protocol => ProtocolVersion.First;
 
     /// <summary>The lowest role that may request it.</summary>
@@ -106,6 +106,12 @@ internal sealed record LoadDatabaseOperation(string Name, string Staging, long B
 /// </summary>
 /// <param name="Version">Its version, for messages.</param>
 internal sealed record UseSqliteOperation(string Fingerprint, string Version) : Operation;
+
+/// <summary>Raises the cluster's <see cref="ProtocolVersion"/>, which ends downgrades (docs/adr/0031). It never lowers it.</summary>
+internal sealed record UseProtocolOperation(int Version) : Operation
+{
+    public override int Protocol => Version;
+}
 
 /// <summary>Creates a token for clients. Only its hash is stored; its owner alone knows the token.</summary>
 /// <param name="Name">Its name, of 1 to 64 characters.</param>

@@ -330,6 +330,7 @@ internal sealed class DatabaseSet : IDisposable
     {
         entry.IsBootstrap = true;
         Cluster.SetId(command.ClusterId);
+        Cluster.RaiseProtocol(command.Protocol);
         if (command.SchemaPolicy != default)
         {
             Cluster.SetSchemaPolicy(command.SchemaPolicy);

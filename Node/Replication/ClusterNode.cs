@@ -29,6 +29,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     private readonly StartupCatchUp _catchUp;
     private readonly ReadinessLog _readinessLog;
     private readonly SqliteUpgrade _sqlite;
+    private readonly ProtocolUpgrade _protocol;
     private readonly MasterRole _masterRole;
     private readonly TableStatistics _statistics;
 
@@ -83,6 +84,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         var trial = new SqliteTrial(folder, databases, replica.Pinner, runtime);
         _sqlite = new(options.SqliteLibraries, databases, trial, raft, Writes, health, replica.Directory, time, logger);
         databases.LibraryChanged += _sqlite.Changed;
+        _protocol = new(raft, applied, Writes, replica.Directory, time, logger);
         _masterRole = new(Id, options.Maintenance, raft, applied, Writes, logger);
         _statistics = new(options.Maintenance, options.RequestTimeout, databases, Position, Reads, Writes, time, logger);
 
@@ -217,6 +219,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         Tokens.Sweep();
         Offline.Sweep(Readiness.IsUpToDate);
         Loader.Sweep(Readiness.IsUpToDate && Topology.Master == Id);
+        _protocol.Sweep(Readiness.IsReady);
         _sqlite.Sweep(Readiness.IsReady);
         _masterRole.Sweep(Readiness.IsReady);
         _statistics.Sweep(Readiness.IsReady && Topology.Master == Id);

@@ -33,6 +33,15 @@ internal sealed class ClusterTopology(
     /// <summary>Which nodes accept schema changes.</summary>
     public SchemaPolicy SchemaPolicy => applied.Rules.SchemaPolicy;
 
+    /// <summary>The <see cref="ProtocolVersion"/> that the cluster uses.</summary>
+    public int Protocol => applied.Rules.Protocol;
+
+    /// <summary>Why the cluster still uses the previous release's protocol, as a clause with advice; null if it does not wait.</summary>
+    public string? UpgradeObstacle =>
+        applied.Rules is { Phase: not ClusterPhase.Unformed, Protocol: < ProtocolVersion.Current }
+            ? directory.FindUpgradeObstacle(ProtocolVersion.Current)
+            : null;
+
     /// <summary>The cluster's members according to this node's log.</summary>
     public Membership Membership => directory.Membership;
 

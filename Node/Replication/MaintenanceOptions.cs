@@ -2,7 +2,7 @@ using DistDb.Node.Settings;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>When the cluster checks its data and replaces failed members.</summary>
+/// <summary>When the cluster checks its data, replaces failed members and completes an upgrade.</summary>
 internal sealed record MaintenanceOptions
 {
     /// <summary>
@@ -32,6 +32,12 @@ internal sealed record MaintenanceOptions
     /// for never. Default zero, because a removed node must join again.
     /// </summary>
     public TimeSpan RemoveDeadAfter { get; init; }
+
+    /// <summary>
+    /// Whether this node keeps the cluster from changing to a newer protocol or SQLite, so that a downgrade stays possible. Default false,
+    /// because the new release's checks and features would otherwise stay off until an operator remembers them.
+    /// </summary>
+    public bool PostponesUpgrade { get; init; }
 
     /// <summary>The properties that operators can set.</summary>
     public static SettingList<MaintenanceOptions> Definitions { get; } =
@@ -70,5 +76,13 @@ internal sealed record MaintenanceOptions
                 options => options.RemoveDeadAfter,
                 (options, value) => options with { RemoveDeadAfter = value },
                 isCommon: true
+            )
+            .Add(
+                "--postpone-upgrade",
+                SettingGroup.Replication,
+                "Keep the cluster compatible with the previous release while this node has the option, so that you can downgrade.",
+                SettingValues.Switch,
+                options => options.PostponesUpgrade,
+                (options, value) => options with { PostponesUpgrade = value }
             );
 }

@@ -67,7 +67,10 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             using var scope = new DiskScope(DiskUse.Essential);
             Outbox = new(new OutboxFile(folder.OutboxPath, folder.Create), options.Offline);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
-            Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership);
+            Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership)
+            {
+                PostponesUpgrade = options.Maintenance.PostponesUpgrade,
+            };
             SnapshotInstallation.Recover(folder, Log);
             Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
             Databases.Missing.NextQuarantine = () => DatabaseQuarantine.NextFolder(folder, time.GetUtcNow());
@@ -94,7 +97,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             {
                 Forward = Forward,
                 DescribeQuorum = Availability.DescribeQuorum,
-                RefusalOf = write => write.Operation is { } operation ? Directory.RefusalOf(operation) : Disks.RefusalOf(write),
+                RefusalOf = write =>
+                    write.Operation is { } operation ? Directory.RefusalOf(operation, Applied.Rules.Protocol) : Disks.RefusalOf(write),
                 LeaderlessMax = options.RequestTimeout,
             };
             LeaderCalls = new(options.Writes.ResendInterval, State, runtime, Forward);
@@ -298,17 +302,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 time,
                 logger
             );
-            var introduction = new PeerIntroduction(
-                incarnation,
-                cluster,
-                options.SqliteLibraries,
-                time,
-                Log,
-                Databases,
-                Applied,
-                Health,
-                own
-            );
+            var introduction = new PeerIntroduction(incarnation, cluster, options, time, Log, Databases, Applied, Health, own);
             transport.Introduce(introduction.Create, router.Receive);
             transport.Expelled = Members.Expel;
             State.Stopping.Register(() =>

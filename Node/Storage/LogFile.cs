@@ -49,11 +49,11 @@ internal sealed class LogFile : IDisposable
 
     /// <summary>Writes a file with the given records, and syncs it. Replaces an existing file, but not atomically.</summary>
     /// <exception cref="IOException">The disk failed.</exception>
-    public static void Create(string path, IEnumerable<ReadOnlyMemory<byte>> records)
+    public static void Create(string path, IEnumerable<ReadOnlyMemory<byte>> records, long format = LogHeader.CompatibleFormat)
     {
         File.WriteAllBytes(path, new byte[LogHeader.ReservedBytes]);
         using var file = new DiskFile(path);
-        var header = new LogHeader(0, (long)file.Disk.Runtime.NextRandom(), 0, 0);
+        var header = new LogHeader(0, (long)file.Disk.Runtime.NextRandom(), 0, 0) { Format = format };
         var segments = new LogSegments(file, header);
         foreach (var record in records)
         {
@@ -69,12 +69,7 @@ internal sealed class LogFile : IDisposable
     /// <exception cref="IOException">The disk failed. The file cannot be written until it is opened again.</exception>
     public long Append(ReadOnlySpan<byte> record)
     {
-        if (!_isWritable)
-        {
-            throw new IOException("An earlier write has failed.");
-        }
-
-        _isWritable = false;
+        BeginWrite();
 
         // The header must reach into the newest segment, so that the loss of that segment is not mistaken for the end of the log.
         if (IsInLaterSegment(_start, _header.Start) || IsInLaterSegment(_end - 1, _header.End - 1))
@@ -90,6 +85,23 @@ internal sealed class LogFile : IDisposable
         _segments.Recycle(_header.Start);
         _isWritable = true;
         return position;
+    }
+
+    /// <inheritdoc cref="LogHeader.Format"/>
+    public long Format => _header.Format;
+
+    /// <summary>Changes to <see cref="LogHeader.NewestFormat"/> if necessary, and syncs that.</summary>
+    /// <inheritdoc cref="Append" path="/exception"/>
+    public void RaiseFormat()
+    {
+        if (Format < LogHeader.NewestFormat)
+        {
+            BeginWrite();
+            _header = _header with { Format = LogHeader.NewestFormat };
+            UpdateHeader();
+            _file.Sync();
+            _isWritable = true;
+        }
     }
 
     /// <inheritdoc cref="LogSegments.RoomAfter"/>
@@ -217,6 +229,17 @@ internal sealed class LogFile : IDisposable
     private bool IsFrameHeader(ReadOnlySpan<byte> bytes, long position) =>
         ReadUInt32LittleEndian(bytes) == (uint)position
         && ReadUInt64LittleEndian(bytes[16..]) == XxHash3.HashToUInt64(bytes[..16], _header.Salt + position);
+
+    /// <summary>The caller makes the file writable again when its write has succeeded.</summary>
+    private void BeginWrite()
+    {
+        if (!_isWritable)
+        {
+            throw new IOException("An earlier write has failed.");
+        }
+
+        _isWritable = false;
+    }
 
     private void UpdateHeader()
     {

@@ -15,11 +15,11 @@ namespace DistDb.Node.Storage;
 /// <param name="End">All records before this position were synced. More may follow.</param>
 internal readonly record struct LogHeader(long Generation, long Salt, long Start, long End)
 {
-    /// <summary>
-    /// The version of the file format, and of the commands in it. Opening a log raises it to this version before any record is added, so
-    /// that an older build refuses the log instead of misreading the new records.
-    /// </summary>
-    public const long Format = 7;
+    /// <summary>The format of a log whose cluster has changed to the protocol of DistDb 0.5, which 0.4 must refuse.</summary>
+    public const long NewestFormat = 8;
+
+    /// <summary>The format that DistDb 0.4 reads. Opening an older log raises it to this version before any record is added.</summary>
+    public const long CompatibleFormat = 7;
 
     /// <summary>The oldest version that can be read: that of DistDb 0.3.</summary>
     public const long OldestFormat = 6;
@@ -29,6 +29,9 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
 
     private const int PageBytes = 4096;
     private const int Bytes = 64;
+
+    /// <summary>The version of the file format and of its commands. An older build refuses the log instead of misreading it.</summary>
+    public long Format { get; init; } = CompatibleFormat;
 
     private static ReadOnlySpan<byte> Magic => "DistDb Raft log\0"u8;
 
@@ -72,13 +75,19 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
             return null;
         }
 
-        return ReadInt64LittleEndian(bytes[16..]) is (< OldestFormat or > Format) and var format
-            ? throw new NotSupportedException($"has format {format}, but this version of DistDb reads formats {OldestFormat} to {Format}")
+        var format = ReadInt64LittleEndian(bytes[16..]);
+        return format is < OldestFormat or > NewestFormat
+            ? throw new NotSupportedException(
+                $"has format {format}, but this version of DistDb reads formats {OldestFormat} to {NewestFormat}"
+            )
             : new(
                 ReadInt64LittleEndian(bytes[24..]),
                 ReadInt64LittleEndian(bytes[32..]),
                 ReadInt64LittleEndian(bytes[40..]),
                 ReadInt64LittleEndian(bytes[48..])
-            );
+            )
+            {
+                Format = Math.Max(format, CompatibleFormat),
+            };
     }
 }

@@ -39,7 +39,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         File.Delete(DraftPath);
         if (!File.Exists(path))
         {
-            Replace(LogState.Create(node, Disk.Runtime), []);
+            Replace(LogState.Create(node, Disk.Runtime), [], LogHeader.CompatibleFormat);
         }
         else
         {
@@ -233,6 +233,20 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// <exception cref="RaftStorageException">The disk failed.</exception>
     public void SetClusterId(Guid id) => Write(new(State with { ClusterId = id }, []));
 
+    /// <summary>Makes the previous release refuse this log. On disk on return. Call it on the thread of <see cref="Append"/>.</summary>
+    /// <exception cref="RaftStorageException">The disk failed.</exception>
+    public void RaiseFormat()
+    {
+        try
+        {
+            _file.RaiseFormat();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw WriteFailed(e);
+        }
+    }
+
     /// <summary>
     /// Records that an entry of the file is committed. Raft does not need that, but a node that starts without a majority can apply only
     /// what it knows to be committed. On disk when this returns. Call it on the thread of <see cref="Append"/>.
@@ -261,7 +275,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
 
         try
         {
-            Replace(State, ReadAll());
+            Replace(State, ReadAll(), _file.Format);
             var restored = Load(State.Node);
             lock (_fileLock)
             {
@@ -332,7 +346,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
             {
                 using var scope = new DiskScope(DiskUse.Log);
                 Disk.Require(usedBytes, DiskUse.Log);
-                WriteDraft(State, ReadAll());
+                WriteDraft(State, ReadAll(), _file.Format);
                 return true;
             }
             catch (IOException e) when (e is DiskFullException || HostSystem.Current.IsDiskFull(e))
@@ -386,12 +400,12 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     public void Dispose() => _file.Dispose();
 
     /// <summary>Replaces the file atomically.</summary>
-    private void Replace(LogState state, IEnumerable<Entry> entries)
+    private void Replace(LogState state, IEnumerable<Entry> entries, long format)
     {
         try
         {
             using var scope = new DiskScope(DiskUse.Essential) { Waits = true };
-            WriteDraft(state, entries);
+            WriteDraft(state, entries, format);
             FileRemoval.Replace(DraftPath, _path);
             SyncFolder();
         }
@@ -401,8 +415,8 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         }
     }
 
-    private void WriteDraft(LogState state, IEnumerable<Entry> entries) =>
-        LogFile.Create(DraftPath, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()));
+    private void WriteDraft(LogState state, IEnumerable<Entry> entries, long format) =>
+        LogFile.Create(DraftPath, entries.Select(e => new LogRecord(null, [e])).Prepend(new(state, [])).Select(r => r.Encode()), format);
 
     private void SyncFolder() => FolderSync.Flush(Path.GetDirectoryName(_path)!);
 

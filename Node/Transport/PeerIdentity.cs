@@ -64,6 +64,12 @@ internal sealed record PeerIdentity
     /// <summary>The newest <see cref="ProtocolVersion"/> that it supports.</summary>
     public int Protocol { get; init; } = ProtocolVersion.Current;
 
+    /// <summary>The <see cref="ProtocolVersion"/> that its cluster uses, as far as it knows. It rejects nodes that lack it.</summary>
+    public int ClusterProtocol { get; init; } = ProtocolVersion.First;
+
+    /// <summary>Whether its operator wants the cluster to stay compatible with the previous release.</summary>
+    public bool PostponesUpgrade { get; init; }
+
     /// <summary>The version of distdb, for messages.</summary>
     public required string Version { get; init; }
 
@@ -107,6 +113,14 @@ internal sealed record PeerIdentity
                 };
         }
 
+        // The older node logs this text too, so it does not say "this node".
+        var (older, newer) = other.Protocol < self.Protocol ? (other, self) : (self, other);
+        if (older.Protocol < newer.ClusterProtocol)
+        {
+            return $"the cluster uses protocol version {newer.ClusterProtocol} and cannot be downgraded, but node {older.Node} supports "
+                + $"only version {older.Protocol}; start node {older.Node} with DistDb {newer.Version}, like node {newer.Node}";
+        }
+
         if (other.Extensions != self.Extensions)
         {
             return $"node {other.Node} has {DescribeExtensions(other)}, this node {DescribeExtensions(self)}; use the same files in "
@@ -148,6 +162,8 @@ internal sealed record PeerIdentity
         writer.WriteSigned(Protocol);
         writer.WriteBool(IsAdvertised);
         writer.WriteBool(IsBulk);
+        writer.WriteSigned(ClusterProtocol);
+        writer.WriteBool(PostponesUpgrade);
 
         // New fields go here, where older versions ignore them.
     }
@@ -173,6 +189,10 @@ internal sealed record PeerIdentity
             Protocol = reader.ReadInt32(),
             IsAdvertised = reader.ReadBool(),
             IsBulk = reader.ReadBool(),
+
+            // The identity of release 0.4 ends here.
+            ClusterProtocol = reader.AtEnd ? ProtocolVersion.First : reader.ReadInt32(),
+            PostponesUpgrade = !reader.AtEnd && reader.ReadBool(),
             ReadAt = TimeProvider.System.GetTimestamp(),
         };
 }

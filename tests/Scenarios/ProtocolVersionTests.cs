@@ -1,10 +1,98 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Recovery;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Storage;
+using DistDb.Node.Transport;
+using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
 public sealed class ProtocolVersionTests
 {
+    private readonly HashSet<int> _postponing = [];
+
+    [Scenario]
+    public async Task New_cluster_uses_the_current_protocol_without_another_entry()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+
+        SentBatches(cluster).Should().ContainSingle().Which.Protocol.Should().Be(ProtocolVersion.Current);
+        cluster.Messages.Should().NotContainMatch("*protocol version*");
+    }
+
+    [Scenario]
+    public async Task One_node_postpones_the_change_under_every_leader()
+    {
+        _postponing.Add(2);
+        await using var cluster = await ScenarioCluster.StartAsync(OptionsOf);
+        foreach (var leader in (int[])[1, 2, 0])
+        {
+            await cluster.ElectAsync(leader);
+            await ShouldWaitAsync(cluster, "node 2 postpones the upgrade");
+            Done(await cluster.InsertAsync(leader, $"before-{leader}"));
+        }
+
+        SentBatches(cluster).Should().OnlyContain(batch => batch.Protocol == ProtocolVersion.Oldest);
+        var refused = await cluster[0].Writes.SubmitAsync(new CurrentOperation(), Caller.Node, default);
+        refused.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("node 2 postpones");
+
+        _postponing.Clear();
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        await UntilCurrentAsync(cluster);
+        Done(await cluster.InsertAsync(1, "after"));
+        await cluster.CheckAsync();
+        SentBatches(cluster)[^1].Protocol.Should().Be(ProtocolVersion.Current);
+        cluster.Messages.Should().ContainMatch("The upgrade is complete*");
+    }
+
+    [Scenario]
+    public async Task Absent_read_replica_delays_the_change_until_it_is_removed()
+    {
+        _postponing.Add(2);
+        await using var cluster = await ScenarioCluster.StartAsync(OptionsOf);
+        await cluster.JoinAsync(3, isReadReplica: true);
+        await cluster.UntilAsync(() => cluster[3].Readiness.IsReady, "the read replica has joined");
+        await cluster.StopAsync(3);
+        _postponing.Clear();
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+
+        await ShouldWaitAsync(cluster, "node 3 is not connected");
+        (await cluster[0].Members.RemoveAsync(new(3), Caller.Node, default)).Should().BeNull();
+
+        await UntilCurrentAsync(cluster);
+    }
+
+    [Scenario]
+    public async Task Snapshots_and_recovery_keep_the_protocol_although_the_node_postpones()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(node =>
+            OptionsOf(node) with
+            {
+                Log = ScenarioCluster.Options.Log with { TailEntriesMax = 5, CheckpointEntries = 10 },
+            }
+        );
+        for (var i = 0; cluster[0].Monitor.View.FirstLogIndex.Value < 10; i++)
+        {
+            Done(await cluster.InsertAsync(0, $"row-{i}"));
+        }
+
+        _postponing.Add(3);
+        await cluster.JoinAsync(3);
+        await UntilCurrentAsync(cluster);
+        await cluster.CheckAsync();
+        cluster.Messages.Should().ContainMatch("Installed a snapshot*");
+
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(cluster.StopAsync));
+        var summary = ClusterRecovery.Recover(cluster.FolderOf(3), "http://node-3");
+        await cluster.StartAsync(3);
+        await cluster.UntilAsync(() => cluster[3].Topology.ClusterId == summary.NewClusterId, "the new cluster runs");
+        cluster[3].Topology.Protocol.Should().Be(ProtocolVersion.Current);
+    }
+
     [Scenario]
     public async Task Operations_are_rejected_until_all_members_support_them()
     {
@@ -23,6 +111,56 @@ public sealed class ProtocolVersionTests
             .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType != t)
             .Should()
             .HaveCount(14, "the first version has these, and older nodes would stop at any other");
+
+    private static Task UntilCurrentAsync(ScenarioCluster cluster) =>
+        cluster.UntilAsync(
+            () =>
+                cluster.Running.All(node =>
+                    node.Topology.Protocol == ProtocolVersion.Current && LogFormatOf(cluster, node) == LogHeader.NewestFormat
+                ),
+            "all nodes have changed"
+        );
+
+    private static async Task ShouldWaitAsync(ScenarioCluster cluster, string reason)
+    {
+        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(2));
+        cluster.Messages.Should().ContainMatch($"The cluster stays with protocol version *{reason}*");
+        foreach (var node in cluster.Running)
+        {
+            node.Topology.Protocol.Should().Be(ProtocolVersion.Oldest);
+            node.Topology.UpgradeObstacle.Should().StartWith(reason);
+            LogFormatOf(cluster, node).Should().Be(LogHeader.CompatibleFormat);
+        }
+    }
+
+    private static long LogFormatOf(ScenarioCluster cluster, ClusterNode node)
+    {
+        var copy = Path.Combine(cluster.Folder, "log-copy");
+        File.Copy(cluster.FolderOf(node.Id.Value).RaftLogPath, copy, overwrite: true);
+        using var file = new DiskFile(copy);
+        return LogHeader.Read(file).Format;
+    }
+
+    private static List<WriteBatch> SentBatches(ScenarioCluster cluster) =>
+        [
+            .. cluster
+                .Network.Sent.SelectMany(letter => letter.Message is RaftPeerMessage(AppendEntries append) ? append.Entries : [])
+                .Where(entry => entry.Kind == EntryKind.Command)
+                .DistinctBy(entry => entry.Index)
+                .Select(entry => LogCommandCodec.Decode(entry.Data.Span))
+                .OfType<WriteBatch>(),
+        ];
+
+    private ReplicationOptions OptionsOf(int node) =>
+        ScenarioCluster.Options with
+        {
+            Maintenance = ScenarioCluster.Options.Maintenance with { PostponesUpgrade = _postponing.Contains(node) },
+        };
+
+    private sealed record CurrentOperation : Operation
+    {
+        public override int Protocol => ProtocolVersion.Current;
+    }
 
     private sealed record FutureOperation : Operation
     {

@@ -14,6 +14,9 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>An entry has had another effect on a node than on its leader.</summary>
     private const int DivergenceEvent = 430;
 
+    /// <summary>A node has seen the change to the current protocol.</summary>
+    private const int ProtocolEvent = 465;
+
     /// <summary>The errors that a valid request may get because of a fault or a limit.</summary>
     private static readonly FailureCode[] _usualErrors =
     [
@@ -92,6 +95,11 @@ internal sealed class RandomCluster : SimulatedCluster
     public override void Log(int node, LogLevel level, EventId kind, string message, Exception? exception)
     {
         base.Log(node, level, kind, message, exception);
+        if (kind.Id == ProtocolEvent)
+        {
+            Count("change of the protocol");
+        }
+
         if (!HasChangedFiles && (kind.Id == DivergenceEvent || message.Contains(" is damaged: ", StringComparison.Ordinal)))
         {
             Failures.Add((node, message));
@@ -141,6 +149,11 @@ internal sealed class RandomCluster : SimulatedCluster
         if (Settings.Archives)
         {
             options = options with { Log = options.Log with { Archive = new(ArchiveOf(machine), TimeSpan.FromSeconds(3)) } };
+        }
+
+        if (Settings.BeginsPostponed && machine.Id == 0 && SetUpAt == LogIndex.Zero)
+        {
+            options = options with { Maintenance = options.Maintenance with { PostponesUpgrade = true } };
         }
 
         if (_members.TryGetValue(machine.Id, out var settings))

@@ -15,6 +15,9 @@ internal sealed record SimulationSettings
     /// <summary>Whether the nodes archive their logs.</summary>
     public required bool Archives { get; init; }
 
+    /// <summary>Whether the cluster begins with the previous protocol, and changes it when a fault has restarted node 0.</summary>
+    public required bool BeginsPostponed { get; init; }
+
     /// <summary>Multiplies the pauses of the clients. A quiet cluster has other rare cases than a busy one, and is cheaper.</summary>
     public required int PauseFactor { get; init; }
 
@@ -30,6 +33,7 @@ internal sealed record SimulationSettings
             VoterCount = random.Pick(2, 3, 3, 3, 3, 5),
             DiskBytes = random.Pick<long?>(null, null, 128 << 20),
             Archives = random.Next(4) == 0,
+            BeginsPostponed = random.Next(3) == 0,
             PauseFactor = random.Pick(1, 3, 3, 10),
             ReaderCount = random.Pick(1, 4),
             OpenDatabasesMax = random.Pick(2, 1000, 1000),

@@ -12,12 +12,8 @@ internal sealed class RandomCommands(int seed)
 
     public LogCommand LogCommand() =>
         Next(8) == 0 ? new BootstrapCommand(new Guid(Bytes(16)), Next(2) == 0 ? null : Text())
-        : Next(8) == 0 ? new BootstrapCommand(new Guid(Bytes(16)), Text()) { SchemaPolicy = SchemaPolicy.Forward }
-        : new WriteBatch(Long(), (ulong)Long(), [.. Many(4, () => new LoggedWrite(Command(), new(Long(), Long())))])
-        {
-            Scope = new(Text()) { IsExclusive = Next(2) == 0, Others = [.. Many(3, Text)] },
-            Previous = Long(),
-        };
+        : Next(8) == 0 ? new BootstrapCommand(new Guid(Bytes(16)), Text()) { SchemaPolicy = SchemaPolicy.Forward, Protocol = Protocol() }
+        : Batch(Protocol());
 
     public WriteCommand Command()
     {
@@ -51,7 +47,7 @@ internal sealed class RandomCommands(int seed)
     public TokenRole Role() => (TokenRole)(1 + Next(4));
 
     public Operation Operation() =>
-        Next(12) switch
+        Next(13) switch
         {
             0 => new PromoteOperation(Next(100)),
             1 => new CompareOperation([Text(), Text()], Next(2) == 0),
@@ -84,6 +80,7 @@ internal sealed class RandomCommands(int seed)
                     [.. Many(3, () => new SavedQuery(Text(), Text(), Text()))]
                 ),
             },
+            11 => new UseProtocolOperation(Protocol()),
             _ => new RevokeTokenOperation(Text()),
         };
 
@@ -190,4 +187,16 @@ internal sealed class RandomCommands(int seed)
             columns == 0 ? [] : [.. Many(4, () => Enumerable.Range(0, columns).Select(_ => Value()).ToArray())]
         );
     }
+
+    private int Protocol() => _random.Next(ProtocolVersion.First, ProtocolVersion.Current + 1);
+
+    private WriteEffect Effect(int protocol) => new(Long(), Long(), protocol >= ProtocolVersion.RowHashes ? (ulong)Long() : 0);
+
+    private WriteBatch Batch(int protocol) =>
+        new(Long(), (ulong)Long(), [.. Many(4, () => new LoggedWrite(Command(), Effect(protocol)))])
+        {
+            Scope = new(Text()) { IsExclusive = Next(2) == 0, Others = [.. Many(3, Text)] },
+            Previous = Long(),
+            Protocol = protocol,
+        };
 }

@@ -221,6 +221,19 @@ internal static class ClusterDiagnosis
     private static Diagnosis Versions(NodeStatus[] nodes)
     {
         string[] versions = [.. nodes.Select(n => n.Versions.Distdb).Distinct().Order(StringComparer.Ordinal)];
+        if (versions.Length == 1 && nodes.Select(n => n.Versions.UpgradeObstacle).OfType<string>().FirstOrDefault() is { } obstacle)
+        {
+            return new(
+                "versions",
+                Ok: false,
+                $"The upgrade to version {versions[0]} is not complete, because {obstacle}.",
+                "Do that when you no longer need a downgrade. Until then, some checks and features of this version are off."
+            )
+            {
+                IsWarning = true,
+            };
+        }
+
         return versions.Length <= 1
             ? new("versions", Ok: true, $"All nodes have version {versions.FirstOrDefault()}.", null)
             : new(

@@ -201,7 +201,14 @@ internal sealed record SnapshotStatus(long ArrivedBytes, long TotalBytes);
 internal sealed record DatabaseStatus(string Name, long Bytes);
 
 /// <summary>The versions of the program and its components.</summary>
-internal sealed record VersionStatus(string Distdb, string Sqlite, string Dotnet);
+internal sealed record VersionStatus(string Distdb, string Sqlite, string Dotnet)
+{
+    /// <summary>The protocol version that the cluster uses; null in the reports of release 0.4.</summary>
+    public int? Protocol { get; init; }
+
+    /// <inheritdoc cref="Replication.ClusterTopology.UpgradeObstacle"/>
+    public string? UpgradeObstacle { get; init; }
+}
 
 /// <summary>Counters since the node's start.</summary>
 /// <param name="LogSyncs">Disk syncs of the log.</param>

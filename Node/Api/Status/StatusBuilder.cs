@@ -72,7 +72,11 @@ internal sealed class StatusBuilder(
             ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
             Peers = [.. topology.Peers.Select(peer => Peer(peer, view.CommitIndex))],
             Databases = listsDatabases ? [.. local.Names.Select(d => new DatabaseStatus(d, local.BytesOf(d)))] : null,
-            Versions = new(BuildVersion.Current, local.SqliteVersion, Environment.Version.ToString()),
+            Versions = new(BuildVersion.Current, local.SqliteVersion, Environment.Version.ToString())
+            {
+                Protocol = topology.Protocol,
+                UpgradeObstacle = topology.UpgradeObstacle,
+            },
             Counters = Counters(view.Counters),
             UptimeS = Math.Round(Stopwatch.GetElapsedTime(_started).TotalSeconds, 1),
             Machine = machine.Describe(view.DiskRoom),

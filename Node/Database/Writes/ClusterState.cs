@@ -12,7 +12,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
-        // The cluster's id, master and schema policy. Without a row, a setting has its default.
+        // The cluster's id, master, schema policy and protocol version. Without a row, a setting has its default.
         "CREATE TABLE IF NOT EXISTS _distdb_settings(name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
         // The members in the log's format, so that snapshots contain them.
         "CREATE TABLE IF NOT EXISTS _distdb_membership(id INTEGER PRIMARY KEY CHECK (id = 1), members BLOB NOT NULL)",
@@ -59,6 +59,9 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>Which nodes accept schema changes.</summary>
     public SchemaPolicy SchemaPolicy { get; private set; }
 
+    /// <summary>The <see cref="ProtocolVersion"/> that the cluster uses.</summary>
+    public int Protocol { get; private set; } = ProtocolVersion.First;
+
     /// <summary>The list of databases.</summary>
     public DatabaseRegistry Registry { get; } = new(connection);
 
@@ -98,6 +101,15 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     public void SetMaster(int node) => Set("master", value => value.Bind(2, node));
 
     public void SetSchemaPolicy(SchemaPolicy policy) => Set("schema_changes", value => value.Bind(2, (long)policy));
+
+    /// <summary>Ignores a version that is not newer. So the first version has no row, and the file equals that of release 0.4.</summary>
+    public void RaiseProtocol(int version)
+    {
+        if (version > Protocol)
+        {
+            Set("protocol", value => value.Bind(2, version));
+        }
+    }
 
     /// <param name="membership">The members in the log's format.</param>
     public void SetMembership(ReadOnlySpan<byte> membership)
@@ -155,7 +167,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         using var read = connection.CreateInternal(
             """
             SELECT max(value) FILTER (WHERE name = 'id'), max(value) FILTER (WHERE name = 'master'),
-                max(value) FILTER (WHERE name = 'schema_changes')
+                max(value) FILTER (WHERE name = 'schema_changes'), max(value) FILTER (WHERE name = 'protocol')
             FROM _distdb_settings
             """
         );
@@ -163,6 +175,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         Id = read.Blob(0) is { Length: 16 } id ? new Guid(id) : null;
         MasterNode = (int)read.Integer(1);
         SchemaPolicy = (SchemaPolicy)read.Integer(2);
+        Protocol = read.IsNull(3) ? ProtocolVersion.First : (int)read.Integer(3);
         _hasChanged = false;
     }
 }

@@ -40,6 +40,9 @@ internal sealed class OperationExecutor(ClusterState state)
             case SetSchemaPolicyOperation { Policy: var policy }:
                 state.SetSchemaPolicy(policy);
                 return null;
+            case UseProtocolOperation { Version: var version }:
+                state.RaiseProtocol(version);
+                return null;
             case CompareOperation or RecordReadsOperation:
                 return null;
             case UseSqliteOperation { Fingerprint: var fingerprint }:

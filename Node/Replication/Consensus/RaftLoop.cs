@@ -238,6 +238,9 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>Stores the id of the log's cluster.</summary>
     public void SetClusterId(Guid id) => Post(new ClusterIdInput(id));
 
+    /// <summary>Makes the previous release refuse the log, because the cluster has left its protocol.</summary>
+    public void RaiseLogFormat() => Post(new RaiseFormatInput());
+
     /// <summary>Allows the log to be truncated up to an index, because the database has stored its effects durably.</summary>
     /// <param name="durable">The index.</param>
     /// <param name="tailBytes">The bytes of entries to keep all the same.</param>
@@ -498,6 +501,9 @@ internal sealed class RaftLoop : IDisposable
             case ClusterIdInput { Id: var id } when _storage.ClusterId != id:
                 _storage.SetClusterId(id);
                 break;
+            case RaiseFormatInput:
+                _storage.RaiseFormat();
+                break;
             case RestoreFileInput { Done: var restored }:
                 using (_heartbeats.During(_storage.EntryBytes))
                 {
@@ -727,6 +733,8 @@ internal sealed class RaftLoop : IDisposable
     private sealed record StoreCommitIndexInput(TaskCompletionSource Done) : Input;
 
     private sealed record ClusterIdInput(Guid Id) : Input;
+
+    private sealed record RaiseFormatInput : Input;
 
     private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter) : Input;
 

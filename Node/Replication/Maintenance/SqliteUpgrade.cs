@@ -38,7 +38,7 @@ internal sealed partial class SqliteUpgrade(
                 FailureCode.Conflict,
                 $"The cluster still uses SQLite {databases.Library.Version}. It changes to "
                     + $"{libraries[0]} automatically when all nodes run this version of "
-                    + "distdb. Nothing was changed; restore the file after that."
+                    + "distdb without --postpone-upgrade. Nothing was changed; restore the file after that."
             );
 
     /// <summary>Called every few dozen milliseconds. Only the leader acts.</summary>
@@ -54,6 +54,8 @@ internal sealed partial class SqliteUpgrade(
             || !_change.IsCompleted
             || time.GetTickMs() - _triedAtMs < TriedAgainMs
             || !directory.AllPeersHaveSqlite(newest.Fingerprint)
+            // A newer SQLite ends downgrades too, so it must wait while a node postpones the upgrade.
+            || directory.FindUpgradeObstacle(ProtocolVersion.Current) is not null
         )
         {
             return;

@@ -25,6 +25,9 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
     /// <summary>This node.</summary>
     public NodeId Self => self;
 
+    /// <inheritdoc cref="MaintenanceOptions.PostponesUpgrade"/>
+    public bool PostponesUpgrade { get; init; }
+
     public Membership Membership => _membership;
 
     /// <summary>All other members.</summary>
@@ -34,15 +37,47 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
     public string AddressOf(NodeId node) =>
         node != self && _membership.Find(node) is { Address: { Length: > 0 } recorded } ? recorded : settings.AddressOf(node);
 
-    /// <summary>Why an operation cannot be replicated before all members are upgraded; null if it can.</summary>
-    public Failure? RefusalOf(Operation operation) =>
-        _peers.Where(p => (transport.IdentityOf(p)?.Protocol ?? ProtocolVersion.Oldest) < operation.Protocol).ToList() is [var old, ..]
-            ? new(
+    /// <summary>Why an operation cannot be replicated before the cluster's upgrade is complete; null if it can.</summary>
+    /// <param name="protocol">The <see cref="ProtocolVersion"/> that the cluster uses.</param>
+    public Failure? RefusalOf(Operation operation, int protocol) =>
+        operation is UseProtocolOperation || operation.Protocol <= protocol
+            ? null
+            : new(
                 FailureCode.Conflict,
-                $"This requires DistDb {BuildVersion.Current} on all nodes, but node {old} is older or has not connected yet. "
-                    + "Nothing was done; upgrade, start or remove that node."
-            )
-            : null;
+                $"This requires that the upgrade to DistDb {BuildVersion.Current} is complete. Nothing was done, because "
+                    + $"{FindUpgradeObstacle(operation.Protocol) ?? "the leader has not completed it yet; try again in a moment"}."
+            );
+
+    /// <summary>Why the cluster cannot change to a <see cref="ProtocolVersion"/> now, as a clause with advice; null if it can.</summary>
+    public string? FindUpgradeObstacle(int protocol)
+    {
+        // Only a current connection counts, because a node that is away may be in the middle of a downgrade. A node that is joining counts
+        // too: its connection was accepted before the change, so it would become a member that cannot read the log.
+        return PostponesUpgrade
+            ? Postpones(self)
+            : _peers.Union(transport.NonMembers).Select(ObstacleOf).FirstOrDefault(obstacle => obstacle is not null);
+
+        string? ObstacleOf(NodeId node) =>
+            transport.StateOf(node).Identity switch
+            {
+                null => $"node {node} is not connected; start or remove that node",
+                var identity when identity.Protocol < protocol => $"node {node} is older; upgrade or remove that node",
+                { PostponesUpgrade: true } => Postpones(node),
+                _ => null,
+            };
+
+        static string Postpones(NodeId node) => $"node {node} postpones the upgrade; restart that node without --postpone-upgrade";
+    }
+
+    /// <summary>
+    /// The <see cref="ProtocolVersion"/> of a new cluster. A node that has never connected does not hold it back, because it has nothing to
+    /// lose if it is rejected.
+    /// </summary>
+    public int FindFirstProtocol() =>
+        PostponesUpgrade
+        || _peers.Any(peer => transport.IdentityOf(peer) is { Protocol: < ProtocolVersion.Current } or { PostponesUpgrade: true })
+            ? ProtocolVersion.Oldest
+            : ProtocolVersion.Current;
 
     /// <summary>Whether all peers are connected, and have the SQLite library with a fingerprint.</summary>
     public bool AllPeersHaveSqlite(string fingerprint) =>

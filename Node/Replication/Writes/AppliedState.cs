@@ -19,6 +19,12 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// <summary>The moves to and from other clusters, by the names of their databases.</summary>
     public ImmutableDictionary<string, DatabaseMove> Moves { get; init; } = [];
 
+    /// <summary>
+    /// The <see cref="ProtocolVersion"/> that the cluster uses. It decides about new entries, operations and behavior between nodes. An
+    /// entry that is already in the log has <see cref="WriteBatch.Protocol"/> instead.
+    /// </summary>
+    public int Protocol { get; init; } = ProtocolVersion.First;
+
     /// <summary>Whether a client may change the schema.</summary>
     /// <param name="node">The node that it uses.</param>
     /// <param name="client">Its address, or <see cref="ClientAddress.Application"/>.</param>
@@ -43,6 +49,7 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
         {
             (PromoteOperation promote, _) => this with { Master = new(promote.Node) },
             (SetSchemaPolicyOperation set, _) => this with { SchemaPolicy = set.Policy },
+            (UseProtocolOperation use, _) => this with { Protocol = Math.Max(Protocol, use.Version) },
             (DropDatabaseOperation drop, { } tokens) when batch.Scope.Others.Contains(drop.Name) => this with
             {
                 // Clients need their tokens to learn the address of a database that has moved.
@@ -130,6 +137,7 @@ internal sealed class AppliedState(DatabaseSet databases)
         var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed)
         {
             Moves = cluster.Moves.Committed,
+            Protocol = cluster.Protocol,
         };
         lock (_lock)
         {

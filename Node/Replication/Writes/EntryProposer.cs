@@ -50,6 +50,7 @@ internal sealed class EntryProposer(
         LogCommand command = new BootstrapCommand(options.Runtime.NewGuid(), databases.Library.Fingerprint)
         {
             SchemaPolicy = options.SchemaPolicy,
+            Protocol = directory.FindFirstProtocol(),
         };
         var scope = EntryScope.All;
         if (options.StartsFromBackup && applied.Rules.Phase == ClusterPhase.Unformed)
@@ -81,7 +82,8 @@ internal sealed class EntryProposer(
             clock.Next(databases.LastTimeMs),
             _seeds.Next(),
             disks.Scale(options.Writes.ChangesBytesMax),
-            disks.RememberedBytesMax
+            disks.RememberedBytesMax,
+            applied.Rules.Protocol
         );
 
     /// <summary>Proposes the writes of a batch that have succeeded.</summary>

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Upgrades a cluster under load from an earlier version to this one, node by node, and downgrades it again. If this version cannot
-# work with the earlier one, it checks that they reject each other, and upgrades all nodes at once.
+# Upgrades a cluster under load from an earlier version to this one, node by node: postponed, back again, and completely. If this version
+# cannot work with the earlier one, it checks that they reject each other, and upgrades all nodes at once.
 # Usage: tests/run.sh upgrade [REVISION]
 #   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
 set -euo pipefail

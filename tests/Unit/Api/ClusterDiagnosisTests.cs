@@ -39,6 +39,7 @@ public sealed class ClusterDiagnosisTests
         ShouldReport(_good, "backups", "Node 1 has no backup", n => n with { NewestBackupAt = null });
         ShouldReport(_good, "lag", "Node 1 is 5000 log entries behind", n => n with { AppliedIndex = 5000 });
         ShouldReport(_good, "versions", "1.0 and 2.0", n => n with { Versions = n.Versions with { Distdb = "2.0" } });
+        ShouldReport(_good, "versions", "not complete, because x", n => n with { Versions = n.Versions with { UpgradeObstacle = "x" } });
     }
 
     [Fact]

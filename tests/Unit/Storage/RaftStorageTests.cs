@@ -315,9 +315,9 @@ public sealed class RaftStorageTests : IDisposable
     [Fact]
     public void Newer_formats_are_rejected()
     {
-        File.WriteAllBytes(FilePath, CloseWithFormat(8));
+        File.WriteAllBytes(FilePath, CloseWithFormat(9));
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 8*reads formats 6 to 7*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 9*reads formats 6 to 8*");
     }
 
     [Fact]
@@ -328,6 +328,17 @@ public sealed class RaftStorageTests : IDisposable
         Open().Dispose();
 
         LogHeader.FindFormat(FilePath).Should().Be(7, "the previous version must refuse the records that this one adds");
+    }
+
+    [Fact]
+    public void Raised_format_is_kept_when_the_file_is_opened_or_written_again()
+    {
+        _storage.RaiseFormat();
+        Reopen();
+        File.Delete(FilePath);
+        _storage.RestoreFile();
+
+        LogHeader.FindFormat(FilePath).Should().Be(8);
     }
 
     [Fact]

@@ -47,6 +47,7 @@ public sealed class NodeOptionsTests : IDisposable
         ["--verify-every 50m"] = (s => s.Replication.Maintenance.VerifyInterval, TimeSpan.FromMinutes(50)),
         ["--scrub-every 3d"] = (s => s.Replication.Maintenance.ScrubInterval, TimeSpan.FromDays(3)),
         ["--analyze-every 55m"] = (s => s.Replication.Maintenance.AnalyzeInterval, TimeSpan.FromMinutes(55)),
+        ["--postpone-upgrade"] = (s => s.Replication.Maintenance.PostponesUpgrade, true),
         ["--remove-dead-after 2h"] = (s => s.Replication.Maintenance.RemoveDeadAfter, TimeSpan.FromHours(2)),
         ["--schema-changes forward"] = (s => s.Replication.SchemaPolicy, SchemaPolicy.Forward),
         [Backups] = (s => Path.GetFileName(s.Backups?.Target), "backups"),

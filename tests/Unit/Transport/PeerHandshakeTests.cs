@@ -83,6 +83,23 @@ public sealed class PeerHandshakeTests
         PeerIdentity.Incompatibility(_zero, read).Should().BeNull();
     }
 
+    [Fact]
+    public void Nodes_of_the_previous_release_are_accepted_until_the_cluster_has_left_their_protocol()
+    {
+        var writer = new WireWriter();
+        (_one with { Protocol = ProtocolVersion.First }).Write(writer);
+
+        // Release 0.4 lacks the last two fields.
+        var reader = new WireReader(writer.Written.Span[..^2]);
+        var old = PeerIdentity.Read(ref reader);
+        var upgraded = _zero with { ClusterProtocol = ProtocolVersion.Current };
+
+        PeerIdentity.Incompatibility(_zero, old).Should().BeNull();
+        PeerIdentity.Incompatibility(upgraded, old).Should().Match("*cannot be downgraded*start node 1 with DistDb *");
+        PeerIdentity.Incompatibility(old, upgraded).Should().Be(PeerIdentity.Incompatibility(upgraded, old));
+        PeerIdentity.Incompatibility(upgraded, _one with { PostponesUpgrade = true }).Should().BeNull();
+    }
+
     [Theory]
     [InlineData(7)]
     [InlineData(16)] // Release 0.3.

@@ -106,6 +106,20 @@ public sealed class SqliteUpgradeTests
         await DoAsync(cluster, "DELETE FROM p WHERE v = 1.0");
     }
 
+    [Scenario]
+    public async Task SQLite_is_not_upgraded_while_a_node_postpones_the_upgrade()
+    {
+        var options = _old;
+        await using var cluster = await StartAsync(_ => options, size: 1);
+
+        options = _new with { Maintenance = _new.Maintenance with { PostponesUpgrade = true } };
+        await cluster.StopAsync(0);
+        await cluster.StartAsync(0);
+        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(10));
+
+        cluster[0].Databases.SqliteVersion.Should().Be(Prerequisites.InstalledSqlite.Version);
+    }
+
     private static async Task DoAsync(ScenarioCluster cluster, string sql) =>
         (await cluster[0].WriteAsync("main", [Sql(sql)], false, null, default)).Should().BeOfType<WriteResult.Done>();
 

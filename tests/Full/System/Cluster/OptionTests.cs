@@ -405,6 +405,7 @@ public sealed class OptionTests : IDisposable
             "2",
             "--archive-prune",
             "--continue-after-conflict",
+            "--postpone-upgrade",
             "--restore-from",
             "ignored",
             "--at",

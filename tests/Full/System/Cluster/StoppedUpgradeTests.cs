@@ -23,7 +23,7 @@ public sealed class StoppedUpgradeTests
         early.Start();
         await cluster.WaitUntilAsync("both sides report the versions", () =>
             early.Log.Contains($"protocol version 16, this node version {ProtocolVersion.Current}", StringComparison.Ordinal)
-            && cluster.Master.Log.Contains($"protocol version {ProtocolVersion.Current}, this node version 16", StringComparison.Ordinal)
+            && cluster.Master.Log.Contains($"protocol version {ProtocolVersion.Oldest}, this node version 16", StringComparison.Ordinal)
         );
 
         foreach (var node in cluster.Nodes)
