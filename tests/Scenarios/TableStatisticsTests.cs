@@ -6,6 +6,38 @@ namespace DistDb.Tests.Scenarios;
 
 public sealed class TableStatisticsTests
 {
+    /// <param name="analyze">Null to wait for the automatic one.</param>
+    [ScenarioTheory]
+    [InlineData("ANALYZE")]
+    [InlineData("ANALYZE t")]
+    [InlineData(null)]
+    public async Task Open_readers_of_all_nodes_use_new_statistics(string? analyze)
+    {
+        var maintenance = ScenarioCluster.Options.Maintenance with { AnalyzeInterval = TimeSpan.FromSeconds(analyze is null ? 1 : 0) };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Maintenance = maintenance });
+        await WriteAsync("CREATE TABLE t(a, b)", "CREATE INDEX by_a ON t(a)", "CREATE INDEX by_b ON t(b)");
+
+        foreach (var (count, values, index) in new[] { (1000, "i, 0", "by_a"), (11_000, "0, i", "by_b") })
+        {
+            await WriteAsync(
+                "DELETE FROM t",
+                $"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {count}) INSERT INTO t SELECT {values} FROM n"
+            );
+            await (analyze is null ? cluster.Loop.DelayAsync(TimeSpan.FromSeconds(5)) : WriteAsync(analyze));
+            foreach (var node in cluster.Running)
+            {
+                var explain = ScenarioCluster.Sql("EXPLAIN QUERY PLAN SELECT * FROM t WHERE a = 0 AND b = 0");
+                var plan = await node.QueryAsync("main", explain, isStrong: true, default, default);
+                plan.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows[0][3].Text.Should().Contain(index);
+            }
+        }
+
+        await cluster.CheckAsync();
+
+        async Task WriteAsync(params string[] statements) =>
+            Done(await cluster[0].WriteAsync("main", [.. statements.Select(sql => ScenarioCluster.Sql(sql))], true, null, default));
+    }
+
     [Scenario]
     public async Task Statistics_are_updated_on_all_nodes_when_a_table_has_grown_much()
     {

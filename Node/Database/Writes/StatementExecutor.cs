@@ -183,7 +183,7 @@ internal sealed class StatementExecutor(
             if (kind.ChangesSchema())
             {
                 connection.HasUsedTemporaryTables |= kind == StatementKind.TemporarySchema;
-                schema.OnChanging();
+                schema.OnChanging(isAnalyze: prepared.Summary.Operation == "ANALYZE");
                 changes.OnSchemaChanging();
             }
 

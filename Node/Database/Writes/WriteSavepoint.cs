@@ -78,7 +78,7 @@ internal sealed class WriteSavepoint(
             }
 
             changeLog.StoreCompletePieces(entry);
-            End();
+            End(hasSucceeded: true);
         }
 
         return changes.FinishHash();
@@ -96,14 +96,14 @@ internal sealed class WriteSavepoint(
             transaction.Rollback();
             transaction.Begin();
             changes.Cut(_mark);
-            End();
+            End(hasSucceeded: false);
         }
         else if (connection.InTransaction)
         {
             _rollbackTo.Run();
             changes.Cut(_mark);
             _release.Run();
-            End();
+            End(hasSucceeded: false);
         }
     }
 
@@ -117,7 +117,7 @@ internal sealed class WriteSavepoint(
 
     private static bool MayCreateVirtualTable(Statement statement) => statement.Sql.Contains("VIRTUAL", StringComparison.OrdinalIgnoreCase);
 
-    private void End()
+    private void End(bool hasSucceeded)
     {
         // Statements flush the virtual tables that they name, but functions of extensions can write to others. If that fails, it must be
         // here, not in the commit. It must also happen before the tables are reopened with the new schema.
@@ -126,6 +126,6 @@ internal sealed class WriteSavepoint(
             schema.FlushVirtualTables();
         }
 
-        schema.EndWrite();
+        schema.EndWrite(hasSucceeded);
     }
 }

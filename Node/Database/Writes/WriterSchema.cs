@@ -17,6 +17,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     private readonly InternalStatement _endFlush = connection.CreateInternal("RELEASE flush");
 
     private VirtualTables? _virtualTables;
+    private bool _isAnalyzedByWrite;
 
     /// <inheritdoc cref="DatabaseWriter.Fault"/>
     public string? Fault { get; private set; }
@@ -58,7 +59,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>SQLite's counter of changes of the schema that a statement of this kind changes.</summary>
-    public long ReadVersion(StatementKind kind)
+    public long ReadVersion(StatementKind kind = StatementKind.Schema)
     {
         using var read = connection.CreateInternal($"PRAGMA {(kind == StatementKind.TemporarySchema ? "temp" : "main")}.schema_version");
         _ = read.Step();
@@ -66,7 +67,11 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>Notes that the current write is about to execute a schema statement.</summary>
-    public void OnChanging() => IsChangedByWrite = true;
+    public void OnChanging(bool isAnalyze = false)
+    {
+        _isAnalyzedByWrite |= isAnalyze;
+        IsChangedByWrite = true;
+    }
 
     /// <summary>Notes that a statement is about to write to a virtual table.</summary>
     public void OnWritingVirtualTable() => HasWrittenVirtualTables = true;
@@ -140,13 +145,18 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>Ends a write, whether it succeeded or was rolled back to its savepoint.</summary>
-    public void EndWrite()
+    public void EndWrite(bool hasSucceeded)
     {
         if (IsChangedByWrite)
         {
+            if (hasSucceeded && _isAnalyzedByWrite)
+            {
+                PublishStatistics();
+            }
+
             Forget();
             IsChangedByEntry = true;
-            IsChangedByWrite = false;
+            IsChangedByWrite = _isAnalyzedByWrite = false;
         }
     }
 
@@ -158,7 +168,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         if (IsChangedByWrite || HasWrittenVirtualTables)
         {
             Forget();
-            IsChangedByWrite = HasWrittenVirtualTables = false;
+            IsChangedByWrite = _isAnalyzedByWrite = HasWrittenVirtualTables = false;
         }
     }
 
@@ -168,7 +178,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         if (!isCommitted && (IsChangedByEntry || IsChangedByWrite || HasWrittenVirtualTables))
         {
             Forget();
-            IsChangedByWrite = false;
+            IsChangedByWrite = _isAnalyzedByWrite = false;
         }
 
         IsChangedByEntry = HasWrittenVirtualTables = false;
@@ -191,6 +201,13 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
             connection.ResetStatements();
         }
     }
+
+    /// <summary>
+    /// Readers load statistics only with the schema, and ANALYZE does not change the schema's version, so they would keep their old plans.
+    /// A new version also makes the writer load its schema, so this waits for the end of the write, where every release does that.
+    /// </summary>
+    private void PublishStatistics() =>
+        connection.EditSchema(FormattableString.Invariant($"PRAGMA schema_version = {unchecked((int)ReadVersion() + 1)}"));
 
     private string? FindFault()
     {
