@@ -217,7 +217,7 @@ internal sealed class PinnedDatabase : IDisposable
             CopyTo(copy);
             using var connection = Connection.OpenWriter(copy, library, foreignKeys: false, extensions: extensions);
             connection.RunInternal("BEGIN");
-            return new ComputedContent(connection).Recompute(rebuildsFullText: false);
+            return new ComputedContent(connection).Recompute(rebuildsFullText: false, protectsValues: true);
         }
         finally
         {

@@ -63,7 +63,7 @@ internal sealed class ImportedFile
 
     private static string OtherValues =>
         $"SQLite {SqliteLibrary.Bundled.Version} may compute other values than the version that wrote the file. "
-        + "Correct the rows or the constraint.";
+        + "Correct the rows or the schema.";
 
     /// <summary>Checks a file and prepares it.</summary>
     /// <param name="path">The file, which is changed.</param>
@@ -262,7 +262,10 @@ internal sealed class ImportedFile
         connection.RunInternal("BEGIN");
 
         // An application may have filled a full-text index with other text than its content, so a rebuild needs a reason.
-        var report = new ComputedContent(connection).Recompute(rebuildsFullText: _backup?.SqliteVersion != SqliteLibrary.Bundled.Version);
+        var report = new ComputedContent(connection).Recompute(
+            rebuildsFullText: _backup?.SqliteVersion != SqliteLibrary.Bundled.Version,
+            protectsValues: true
+        );
         _warnings.AddRange(report.Warnings);
         connection.RunInternal("COMMIT");
         return report.Violations;

@@ -46,8 +46,10 @@ internal sealed class ComputedContent(Connection connection)
     /// be recomputed keeps its old values.
     /// </summary>
     /// <param name="rebuildsFullText">Whether full-text indexes are included.</param>
+    /// <param name="protectsValues">Whether <see cref="StoredValues"/> checks the changes. Not for a log entry, which must have the
+    /// same effect as in earlier releases.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public RecomputeReport Recompute(bool rebuildsFullText = true)
+    public RecomputeReport Recompute(bool rebuildsFullText = true, bool protectsValues = false)
     {
         RecomputeReport report = new();
         var foreignKeys = connection.EnforcesForeignKeys;
@@ -59,7 +61,11 @@ internal sealed class ComputedContent(Connection connection)
             // Foreign keys can refer to generated columns. Earlier violations are allowed, because migrations can turn the checks off.
             var children = Tables.Any(t => Has(t, FindGeneratedColumns)) ? Tables.Select(t => new ViolationFinder(connection, t)) : [];
             var orphans = children.Select(finder => (Finder: finder, Before: finder.FindOrphans())).ToList();
-            report.Violations.AddRange(Tables.SelectMany(RecomputeTable));
+            foreach (var table in Tables)
+            {
+                RecomputeTable(table, protectsValues, report);
+            }
+
             report.Violations.AddRange(orphans.Select(o => o.Finder.DescribeNewOrphans(o.Before)).OfType<string>());
 
             // After the tables, because these indexes may contain generated columns.
@@ -82,8 +88,7 @@ internal sealed class ComputedContent(Connection connection)
         return report;
     }
 
-    /// <summary>Returns the table's violations.</summary>
-    private List<string> RecomputeTable(SchemaObject table)
+    private void RecomputeTable(SchemaObject table, bool protectsValues, RecomputeReport report)
     {
         var finder = new ViolationFinder(connection, table);
         List<string> violations = [];
@@ -97,7 +102,22 @@ internal sealed class ComputedContent(Connection connection)
             }
         }
 
-        if (violations.Count == 0 && Has(table, FindStoredColumns))
+        report.Violations.AddRange(violations);
+        if (violations.Count == 0 && connection.ReadTexts(FindStoredColumns, table.Name) is [_, ..] columns)
+        {
+            if (protectsValues)
+            {
+                new StoredValues(connection, table.Name, columns, finder).Protect(Update, report);
+            }
+            else
+            {
+                Update();
+            }
+        }
+
+        report.Violations.AddRange(finder.CheckRows());
+
+        void Update()
         {
             // OR ABORT overrides the table's conflict clauses, which could delete or skip rows.
             var update = $"UPDATE OR ABORT main.{SqlName.Quote(table.Name)} SET {_compiler.AssignAll(table.Name)}";
@@ -109,11 +129,9 @@ internal sealed class ComputedContent(Connection connection)
             });
             if (error is not null)
             {
-                violations.Add(finder.DescribeUpdateFailure(update, error));
+                report.Violations.Add(finder.DescribeUpdateFailure(update, error));
             }
         }
-
-        return [.. violations, .. finder.CheckRows()];
     }
 
     /// <summary>The triggers for one event are compiled together, so the one with the error is not known.</summary>

@@ -3,7 +3,7 @@ namespace DistDb.Node.Database.Recomputing;
 /// <summary>The problems that <see cref="ComputedContent"/> found, each as one or two sentences.</summary>
 internal sealed class RecomputeReport
 {
-    /// <summary>Rows that violate a constraint, or for which an expression fails. They prevent an import or a change of SQLite.</summary>
+    /// <summary>Rows that violate a constraint, lose a value or fail an expression. They prevent an import or a new SQLite.</summary>
     public List<string> Violations { get; } = [];
 
     /// <summary>Objects that need the user's attention, such as views that do not compile. They prevent nothing.</summary>

@@ -7,11 +7,13 @@ namespace DistDb.Node.Database.Recomputing;
 /// <param name="connection">A writer with an open transaction.</param>
 internal sealed class ViolationFinder(Connection connection, SchemaObject table)
 {
-    private const int RowsMax = 5;
+    /// <summary>A message names at most this many rows.</summary>
+    public const int RowsMax = 5;
+
     private const int KeyLengthMax = 200;
 
     /// <summary>The table without its indexes, which may have old entries. NOT INDEXED has no effect on tables WITHOUT ROWID.</summary>
-    private string Source =>
+    public string Source =>
         field ??= connection.ReadTexts("SELECT name FROM temp.pragma_index_list(?1) WHERE origin = 'pk'", table.Name) is [var primaryKey]
             ? $"main.{SqlName.Quote(table.Name)} INDEXED BY {SqlName.Quote(primaryKey)}"
             : $"main.{SqlName.Quote(table.Name)} NOT INDEXED";
@@ -136,6 +138,12 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
             ? Describe("FOREIGN KEY constraint failed", [.. after.Except(before)])
             : null;
 
+    /// <summary>Names the rows at some positions of <see cref="Source"/>, from 0, in parentheses after a space.</summary>
+    public string ListRowsAt(List<long> positions) =>
+        ListRows([
+            .. positions.SelectMany(position => Select($"SELECT * FROM (SELECT {Key} FROM {Source} LIMIT 1 OFFSET {position})").Rows),
+        ]);
+
     /// <summary>A constraint with the current time, for example, only has to hold when a row is written. Indexes reject these.</summary>
     private bool IsDeterministic(string condition) =>
         connection
@@ -162,10 +170,12 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
         return (rows, error);
     }
 
-    private string Describe(string problem, List<string> rows)
+    private string Describe(string problem, List<string> rows) =>
+        $"The table {SqlName.Quote(table.Name)} has invalid rows{ListRows(rows)}: {problem}.";
+
+    private static string ListRows(List<string> rows)
     {
         var keys = string.Join("; ", rows.Take(RowsMax).Select(k => k.Length > KeyLengthMax ? $"{k[..KeyLengthMax]}..." : k));
-        var which = rows.Count == 0 ? "" : $" ({keys}{(rows.Count > RowsMax ? "; and more" : "")})";
-        return $"The table {SqlName.Quote(table.Name)} has invalid rows{which}: {problem}.";
+        return rows.Count == 0 ? "" : $" ({keys}{(rows.Count > RowsMax ? "; and more" : "")})";
     }
 }

@@ -46,7 +46,8 @@ public sealed class ComputedContentTests : IDisposable
 
         Query("SELECT rowid FROM f WHERE f MATCH '30000000000000004'").Should().Equal("1");
         Query("SELECT rowid FROM f WHERE f MATCH '3'").Should().BeEmpty();
-        _warnings.Should().HaveCount(fill == Fill ? 1 : 0, "the rebuild of an external index is reported");
+        _warnings[0].Should().StartWith("The stored generated column \"s\"");
+        _warnings.Skip(1).Should().HaveCount(fill == Fill ? 1 : 0, "the rebuild of an external index is reported");
 
         _warnings.Clear();
         Import().Should().BeNull();
@@ -157,6 +158,53 @@ public sealed class ComputedContentTests : IDisposable
             .Detail.Should()
             .StartWith("The table \"c\" has invalid rows (rowid = 2 refers to \"p\"): FOREIGN KEY");
 
+    [Theory]
+    [InlineData("id", "", "rowid = 2")]
+    [InlineData("id TEXT PRIMARY KEY DESC", "", "\"id\" = '7'")]
+    [InlineData("id PRIMARY KEY", "WITHOUT ROWID", "\"id\" = 7")]
+    public void Stored_values_that_would_become_null_are_refused(string key, string suffix, string row)
+    {
+        WriteWithNewerSqlite($"CREATE TABLE t({key}, issued, same AS (id) STORED, due AS (date(issued, '+18 days')) STORED) {suffix}");
+
+        Prepare()
+            .Should()
+            .BeOfType<Failure>()
+            .Which.Detail.Should()
+            .Contain($"({row}): the stored generated column \"due\" would become NULL");
+    }
+
+    [Fact]
+    public void Backups_keep_stored_values_that_would_become_null()
+    {
+        WriteWithNewerSqlite("CREATE TABLE t(id, issued, due AS (date(issued, '+18 days')) STORED)");
+        global::System.IO.File.Move(File, File + ".copy");
+        BackupFile.Write(File + ".copy", File, new("main", 1, 1, Guid.NewGuid(), ForeignKeys: true));
+
+        Prepare().Should().BeNull();
+
+        _warnings.Should().ContainSingle().Which.Should().Match("*\"due\" would become NULL*restored as they are*");
+        Query("SELECT due FROM t WHERE id = 7").Should().Equal("2026-02-28");
+    }
+
+    [Fact]
+    public void Other_changes_of_stored_values_are_reported()
+    {
+        WriteWithNewerSqlite("CREATE TABLE t(id, issued, same REAL AS (id) STORED, due AS (ifnull(date(issued, '+18 days'), 0)) STORED)");
+
+        Prepare().Should().BeNull();
+
+        _warnings.Should().ContainSingle().Which.Should().Match("*column \"due\" of the table \"t\"*(rowid = 2)*");
+    }
+
+    /// <summary>Fills the table t, and replaces '+18 days' by a modifier that only SQLite 3.54 knows, with the same results.</summary>
+    private void WriteWithNewerSqlite(string table)
+    {
+        using var connection = Connection.OpenWriter(File);
+        connection.RunInternal(table);
+        connection.RunInternal("INSERT INTO t VALUES (8, NULL), (7, '2026-02-10'), (9, NULL)");
+        connection.EditSchema("UPDATE sqlite_master SET sql = replace(sql, '+18 days', 'end of month')");
+    }
+
     private Failure? Import(params string[] statements)
     {
         using (var connection = Connection.OpenWriter(File, Prerequisites.InstalledSqlite))
@@ -164,8 +212,10 @@ public sealed class ComputedContentTests : IDisposable
             Array.ForEach(statements, connection.RunInternal);
         }
 
-        return ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, _warnings, default);
+        return Prepare();
     }
+
+    private Failure? Prepare() => ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, _warnings, default);
 
     private List<string> Query(string sql)
     {
