@@ -353,6 +353,14 @@ internal sealed class DatabaseSet : IDisposable
         DatabaseFile.FlushLog(ClusterPath);
     }
 
+    /// <summary>Records on disk that the recorded effect of an entry has won a tie. The cluster has no open entry.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void RecordUpheld(long index)
+    {
+        _databases.Cluster.CommitWithoutEntry(() => Cluster.SetUpheld(index));
+        DatabaseFile.FlushLog(ClusterPath);
+    }
+
     /// <summary>Commits an entry, and creates, replaces or deletes the files that its operation names. Readers see it at once.</summary>
     /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
     /// <exception cref="ReplayMismatchException">SQLite rejected the commit. The caller rolls back.</exception>

@@ -477,6 +477,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IWriteEvents.Overruled(Divergence divergence) => Divergences.OnOverruled(divergence);
 
+    void IWriteEvents.Upheld(LogIndex index) => Divergences.LogUpheld(index);
+
     void IWriteEvents.ComparisonCommitted(LogIndex index, CompareOperation operation) => Verifier.Begin(index, operation);
 
     void IWriteEvents.ReplacementBegins(RepairRequest request) => _repair.OnRepairBegins(request);

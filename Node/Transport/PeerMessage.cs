@@ -173,7 +173,7 @@ internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte>
 /// <param name="Origin">The log id of the node whose faults the sender's file may have, which is usually its own.</param>
 internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion, string Database, ulong Origin) : PeerMessage
 {
-    /// <summary>Whether a majority or an operator has already decided for that effect.</summary>
+    /// <summary>Whether a majority, an operator or a tie has already decided for that effect.</summary>
     public bool IsDecided { get; init; }
 }
 

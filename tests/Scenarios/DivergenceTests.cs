@@ -276,6 +276,50 @@ public sealed class DivergenceTests
         (await VerifyAsync(cluster, 4)).Outcome.Should().Be(VerificationOutcome.Equal);
     }
 
+    /// <summary>Each digit is the number of rows that a node's file has too many.</summary>
+    [ScenarioTheory]
+    [InlineData("01")]
+    [InlineData("012")]
+    [InlineData("0011")]
+    [InlineData("01122")]
+    public async Task The_recorded_result_wins_if_none_can_get_a_majority(string extraRows)
+    {
+        await using var cluster = await StartWithExtraRowsAsync(extraRows);
+        var answer = await WriteAsync(cluster, cluster.Size - 1, Bump);
+        answer
+            .Should()
+            .BeOfType<WriteResult.NotDone>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.OutcomeUnknown, "its node had a wrong result");
+        foreach (var (node, extra) in extraRows.Index())
+        {
+            await (extra == '0' ? Task.CompletedTask : WaitUntilHealedAsync(cluster, node));
+            (await RowsAsync(cluster, node, "SELECT k FROM w WHERE token = 'x1'")).Should().Equal("101");
+        }
+
+        Untouched(cluster, 0);
+        await InsertAsync(cluster, "after", 3);
+        await cluster.CheckAsync();
+    }
+
+    [Scenario]
+    public async Task The_end_of_a_tie_survives_restarts_after_one_file_is_replaced()
+    {
+        await using var cluster = await StartWithExtraRowsAsync("012");
+        using (cluster.Network.Drop(letter => letter is { To: 2, Message: ReplayVote }))
+        {
+            (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
+            await cluster.UntilAsync(() => cluster.QuarantineFiles(1).Length > 0, "node 1 has given up its file, and its vote");
+            await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(1), cluster.CrashAsync(2));
+        }
+
+        await TenantCluster.StartAllAsync(cluster);
+        await WaitUntilHealedAsync(cluster, 2);
+        Untouched(cluster, 0);
+        await InsertAsync(cluster, "after", 3);
+        await cluster.CheckAsync();
+    }
+
     [Scenario]
     public async Task A_diverging_single_node_stops()
     {
@@ -300,6 +344,17 @@ public sealed class DivergenceTests
             size
         );
         await InsertRowsAsync(cluster);
+        await cluster.SettleAsync();
+        return cluster;
+    }
+
+    private static async Task<ScenarioCluster> StartWithExtraRowsAsync(string counts)
+    {
+        var cluster = await StartWithRowsAsync(size: counts.Length);
+        await TenantCluster.StopAllAsync(cluster, node =>
+            cluster.Tamper(node, $"INSERT INTO w SELECT 'x1', NULL FROM w LIMIT {counts[node]}")
+        );
+        await TenantCluster.StartAllAsync(cluster);
         await cluster.SettleAsync();
         return cluster;
     }

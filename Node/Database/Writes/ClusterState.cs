@@ -135,10 +135,29 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         statement.Bind(1, entry).Bind(2, unchecked((long)effect)).Run();
     }
 
+    /// <summary>
+    /// Stores that the recorded effect of an entry has won a tie. Its key is negative, because version 0.4 may get this file, and would
+    /// archive the entry as overruled.
+    /// </summary>
+    public void SetUpheld(long entry) => SetOverruled(-entry, 0);
+
+    /// <summary>The entries whose recorded effect has won a tie.</summary>
+    public List<long> ReadUpheld()
+    {
+        using var statement = connection.CreateInternal("SELECT -entry FROM _distdb_overruled WHERE entry < 0");
+        List<long> upheld = [];
+        while (statement.Step())
+        {
+            upheld.Add(statement.Integer(0));
+        }
+
+        return upheld;
+    }
+
     /// <summary>The entries whose effect differs from the leader's record, with that effect.</summary>
     public Dictionary<long, ulong> ReadOverruled()
     {
-        using var statement = connection.CreateInternal("SELECT entry, observation FROM _distdb_overruled");
+        using var statement = connection.CreateInternal("SELECT entry, observation FROM _distdb_overruled WHERE entry > 0");
         var overruled = new Dictionary<long, ulong>();
         while (statement.Step())
         {

@@ -86,8 +86,12 @@ internal sealed partial class DivergenceHandler(
             else if (question.Majority is { } majority)
             {
                 var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
-                var reason = $"{DescribeDifference(question)} A majority of the voters observed {what}: {question.Votes.Describe()}.";
+                var reason = $"{DescribeDifference(question)} The voters have decided for {what}: {question.Votes.Describe()}.";
                 badFiles.Discard(question.Database, reason, question.Votes.Opponents(majority));
+            }
+            else if (WinsTie(question))
+            {
+                scheduler.Uphold(question.Index);
             }
             else if (now - question.SinceMs >= PatienceMs)
             {
@@ -112,11 +116,21 @@ internal sealed partial class DivergenceHandler(
                 null => "The voters are being asked.",
                 { Majority: null } => DescribeUndecided(question),
                 _ when question.Majority == question.Own => "A majority observed the same result as this node, which resumes immediately.",
-                _ => "A majority observed a different result, so the bad file will be moved aside.",
+                _ => "The voters have decided for a different result, so the bad file will be moved aside.",
             },
             QuarantineFolder: null
         );
     }
+
+    /// <summary>
+    /// Whether this node ends a tie, because it has the result that the leader's client was told. The others will copy its file, so that
+    /// must not be in doubt for another reason, such as an earlier entry.
+    /// </summary>
+    private bool WinsTie(OpenQuestion question) =>
+        question is { Own: LocalReplayResults.AsRecorded, Votes.IsTie: true }
+        && directory.Membership.IsVoter(directory.Self)
+        && health.Of(question.Database).IsSound
+        && _questions.First(open => open.Database == question.Database) == question;
 
     private void OnUndecided(OpenQuestion question)
     {
@@ -149,6 +163,15 @@ internal sealed partial class DivergenceHandler(
                 ? "stop the node that you consider damaged and start it once with --rebuild."
                 : $"choose a node's data with distdb verify --keep NODE --database {question.Database}."
         );
+
+    /// <summary>Called by a worker when this node has ended a tie.</summary>
+    [LoggerMessage(
+        EventId = 443,
+        Level = LogLevel.Warning,
+        Message = "No result of entry {Index} can get a majority, so the one that the leader recorded wins. The nodes with other "
+            + "results move their files to quarantine."
+    )]
+    public partial void LogUpheld(LogIndex index);
 
     [LoggerMessage(
         EventId = 430,

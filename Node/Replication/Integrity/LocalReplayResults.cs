@@ -10,6 +10,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
 
     private readonly Lock _lock = new();
     private Dictionary<long, ulong> _overruled = [];
+    private HashSet<long> _upheld = [];
     private LogIndex _since;
 
     /// <summary>The entries at which lanes wait, because they have a different effect here than recorded.</summary>
@@ -18,11 +19,12 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     /// <summary>The files were opened.</summary>
     /// <param name="since">The effects of entries up to this one are unknown, because they were copied, or may have been.</param>
     /// <param name="overruled">Entries that were executed with a different effect than recorded.</param>
-    public void Begin(LogIndex since, Dictionary<long, ulong> overruled)
+    /// <param name="upheld">Entries whose recorded effect has won a tie.</param>
+    public void Begin(LogIndex since, Dictionary<long, ulong> overruled, params IEnumerable<long> upheld)
     {
         lock (_lock)
         {
-            (_since, _overruled) = (since, overruled);
+            (_since, _overruled, _upheld) = (since, overruled, [.. upheld]);
         }
     }
 
@@ -32,6 +34,15 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
         lock (_lock)
         {
             _overruled[divergence.Index.Value] = divergence.Effect;
+        }
+    }
+
+    /// <summary>The recorded effect of an entry has won a tie, and that is on disk.</summary>
+    public void Uphold(LogIndex index)
+    {
+        lock (_lock)
+        {
+            _upheld.Add(index.Value);
         }
     }
 
@@ -46,7 +57,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
 
     /// <summary>
     /// An entry's effect on this node's file. Null if the file is being replaced, or if this node has not executed the entry, unless it
-    /// knows that a majority has overruled the leader.
+    /// knows the decision about it.
     /// </summary>
     /// <param name="database">The entry's file.</param>
     /// <param name="index">The entry.</param>
@@ -54,17 +65,19 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     {
         // The position first: a lane skips entries only after its file's health has changed.
         var isApplied = index <= position.AppliedOf(database);
+        ulong? decided;
         ulong? effect;
         lock (_lock)
         {
+            decided = OverruledAt(index) ?? (_upheld.Contains(index.Value) ? AsRecorded : null);
             effect =
                 health.FindFailing(database, file => file.State != ContentState.BeingReplaced) is not null ? null
                 : health.Of(database).Divergence is { } divergence && divergence.Index == index ? divergence.Effect
                 : !isApplied ? null
-                : OverruledAt(index) ?? (index > LogIndex.Max(_since, copies.IndexOf(database)) ? AsRecorded : null);
+                : decided ?? (index > LogIndex.Max(_since, copies.IndexOf(database)) ? AsRecorded : null);
         }
 
-        return effect is null ? null : new(effect.Value, copies.OriginOf(database)) { IsDecided = effect == OverruledAt(index) };
+        return effect is null ? null : new(effect.Value, copies.OriginOf(database)) { IsDecided = effect == decided };
     }
 }
 
@@ -73,6 +86,6 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
 /// <param name="Origin">The <see cref="CopyRecords.OriginOf"/> its file.</param>
 internal readonly record struct EffectVote(ulong Effect, ulong Origin)
 {
-    /// <summary>Whether a majority or an operator has already decided for that effect.</summary>
+    /// <summary>Whether a majority, an operator or a tie has already decided for that effect.</summary>
     public bool IsDecided { get; init; }
 }

@@ -19,7 +19,9 @@ internal sealed class ReplayVoteTally
         Quorum = Raft.Quorum.Size(VoterCount);
 
         // Those who have decided may have replaced their files since, so a node that replays the entry later would get too few votes.
-        var decided = votes.Values.Where(o => o.IsDecided).Select(o => (ulong?)o.Effect).FirstOrDefault();
+        // If an operator has overruled the leader while a tie was ended, all nodes must pick the same decision, or each side would give up
+        // its files. The recorded result is the smallest.
+        var decided = votes.Values.Where(o => o.IsDecided).Max(o => (ulong?)o.Effect);
         Majority = decided
             ?? votes
                 .GroupBy(o => o.Value.Effect, o => (o.Key, o.Value.Origin))
@@ -32,8 +34,21 @@ internal sealed class ReplayVoteTally
     /// <summary>The number of voters that must agree.</summary>
     public int Quorum { get; }
 
-    /// <summary>The effect that a majority of the voters saw; null if there is no majority yet.</summary>
+    /// <summary>The effect that a majority of the voters saw, or that was decided on; null if there is none yet.</summary>
     public ulong? Majority { get; }
+
+    /// <summary>
+    /// Whether no result can get a majority, whatever the missing voters report. Copies count here, or a changed file and its copy would
+    /// win against a good one by way of a tie.
+    /// </summary>
+    public bool IsTie
+    {
+        get
+        {
+            var counts = _votes.Where(vote => _members.IsVoter(vote.Key)).CountBy(vote => vote.Value).Select(same => same.Value).ToList();
+            return counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum;
+        }
+    }
 
     /// <summary>Members that saw a different effect.</summary>
     public IReadOnlyList<NodeId> Opponents(ulong effect) =>

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Node.Replication.Writes;
@@ -61,6 +62,17 @@ internal sealed class DivergentEntries(
         scheduler.Applied(worker, overruled);
         health.Update(divergence.Database, file => file.DivergenceEnded());
         events.Overruled(divergence);
+    }
+
+    /// <summary>
+    /// Ends a tie in favor of the recorded effect. The other nodes learn that only once it is on disk: each loses its vote with its file,
+    /// so the tie could not be found again after a restart.
+    /// </summary>
+    public void Uphold(LogIndex index)
+    {
+        databases.RecordUpheld(index.Value);
+        replayed.Uphold(index);
+        events.Upheld(index);
     }
 
     /// <summary>Executes and commits an entry with the effect that it has on this node.</summary>

@@ -18,6 +18,9 @@ internal interface IWriteEvents
     /// <summary>The divergent entry was applied with the effect that it has here.</summary>
     void Overruled(Divergence divergence);
 
+    /// <summary>The recorded effect of an entry, which this node has, has won a tie.</summary>
+    void Upheld(LogIndex index);
+
     /// <summary>
     /// The entry of a comparison is committed, and no lane has applied a later one. Raised on any thread, under the scheduler's lock.
     /// </summary>

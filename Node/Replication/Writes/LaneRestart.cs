@@ -30,7 +30,7 @@ internal sealed class LaneRestart(
             pending.Skipped();
         }
 
-        replayed.Begin(log.BaseIndex, databases.Cluster.ReadOverruled());
+        replayed.Begin(log.BaseIndex, databases.Cluster.ReadOverruled(), databases.Cluster.ReadUpheld());
 
         // The log takes precedence: after a recovery, the file gets its new cluster id from it.
         applied.Refresh(log.ClusterId ?? databases.Cluster.Id);

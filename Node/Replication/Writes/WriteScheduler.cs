@@ -71,6 +71,7 @@ internal sealed class WriteScheduler
     private ReceivedSnapshot? _snapshot;
     private bool _isSnapshotVoid;
     private RepairRequest? _repair;
+    private LogIndex? _upheld;
 
     // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
     private readonly List<EntryScope> _claims = [];
@@ -290,6 +291,13 @@ internal sealed class WriteScheduler
             lane.MayOverrule = true;
             _lanes.Touch(lane);
         }
+    }
+
+    /// <summary>Has the recorded effect of an entry win a tie. A later call may displace this one, so the caller repeats it.</summary>
+    public void Uphold(LogIndex index)
+    {
+        using var turn = Enter();
+        _upheld = _lanes.Cluster.Worker?.Step is WriteStep.Uphold ? null : index;
     }
 
     /// <summary>Has databases release their unused space soon, even if they were not changed.</summary>
@@ -617,6 +625,11 @@ internal sealed class WriteScheduler
 
         _dueIn = MayDispatch ? DispatchDelay() : null;
         _discarded.RemoveAll(entry => entry.IsRefused || (entry.Index != LogIndex.Zero && entry.Index <= _lanes.Dispatched));
+        if (_upheld is { } upheld && _lanes.Cluster.IsFree && !IsClosing)
+        {
+            return new WriteStep.Uphold(upheld);
+        }
+
         var operation = ChooseOperation();
         return StepOf(_lanes.Cluster, mayExecute: false, out _) ?? operation ?? ChooseMaintenance() ?? ChooseLane();
     }
@@ -886,6 +899,9 @@ internal sealed class WriteScheduler
             case WriteStep.Prepare or WriteStep.Replay:
                 lane!.PostponedAt = null;
                 lane.Received = step is WriteStep.Replay && lane.Received?.Index > _lanes.Dispatched ? lane.Received : null;
+                break;
+            case WriteStep.Uphold:
+                _upheld = null;
                 break;
             case WriteStep.Configure:
                 _membership = null;

@@ -42,6 +42,9 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Apply a divergent entry with the effect that it has on this node, and record that in the cluster's file.</summary>
     public sealed record Overrule(EntryScope Scope, LaneEntry Entry) : WriteStep(Scope);
 
+    /// <summary>Record in the cluster's file that the recorded effect of an entry has won a tie.</summary>
+    public sealed record Uphold(LogIndex Index) : WriteStep(EntryScope.Cluster);
+
     /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move all files away, because the cluster's is bad.</summary>
     public sealed record Repair(RepairRequest Request) : WriteStep(EntryScope.All);
 

@@ -84,6 +84,9 @@ internal sealed class WriteSteps(
             case WriteStep.Overrule(_, var entry):
                 divergent.Overrule(worker, entry);
                 break;
+            case WriteStep.Uphold(var index):
+                divergent.Uphold(index);
+                break;
             case WriteStep.Repair(var request):
                 remover.BeginRepair(request.Reason);
                 break;

@@ -46,6 +46,20 @@ public sealed class ReplayVoteTallyTests
     public void A_copy_and_its_origin_are_one_witness(string votes, string origins, char? majority) =>
         Judge(votes, votes.Length, origins).Majority.Should().Be(majority is { } c ? Vote(c) : null);
 
+    [Theory]
+    [InlineData("rx", 2, true)]
+    [InlineData("rxy", 3, true)]
+    [InlineData("rx-", 3, false)]
+    [InlineData("rx-y", 3, false)]
+    [InlineData("rxx", 3, false)]
+    [InlineData("rrxx", 4, true)]
+    [InlineData("rxy-", 4, true)]
+    [InlineData("rxx-", 4, false)]
+    [InlineData("rxyz-", 5, true)]
+    [InlineData("rxxy-", 5, false)]
+    public void It_is_a_tie_only_if_the_missing_votes_cannot_make_a_majority(string votes, int voters, bool isTie) =>
+        Judge(votes, voters).IsTie.Should().Be(isTie);
+
     [Fact]
     public void The_description_lists_the_votes_and_the_missing_nodes()
     {
