@@ -108,6 +108,9 @@ internal enum FailureCode : byte
 
     /// <summary>The database is in another cluster now, at <see cref="Failure.Address"/>; the request had no effect.</summary>
     Moved = 34,
+
+    /// <summary>A bug in DistDb has made the statement fail on the leader; nothing was changed.</summary>
+    Internal = 35,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>
@@ -140,6 +143,9 @@ internal sealed record Failure(FailureCode Code, string Detail, int? SqliteCode 
 
     /// <summary>For <see cref="FailureCode.Moved"/>, the <see cref="DatabaseMove.Address"/>; otherwise null.</summary>
     public string? Address { get; init; }
+
+    /// <summary>The code for messages and files that version 0.4 may read, which lacks <see cref="FailureCode.Internal"/>.</summary>
+    public FailureCode ToCompatibleCode() => Code == FailureCode.Internal ? FailureCode.SqlError : Code;
 
     /// <summary>The reason for a node's log. Errors about a statement can quote its values, which only its client may see.</summary>
     public string ToLogText() =>

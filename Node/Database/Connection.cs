@@ -536,6 +536,7 @@ internal sealed unsafe class Connection : IDisposable
     /// </summary>
     public StorageFailedException InternalFailed(int code)
     {
+        SqlFunction.ThrowIfBug(code);
         var said = ErrorMessage;
         var hasLeakedStatement = code == SqliteErrors.Busy && said.EndsWith("SQL statements in progress", StringComparison.Ordinal);
         if (!(SqliteErrors.BlamesStatement(code) || hasLeakedStatement) || _isInspecting)
@@ -692,6 +693,7 @@ internal sealed unsafe class Connection : IDisposable
             code = code == Sqlite3.Ok && executes ? Sqlite.Step(statement) : code;
             var said = code is Sqlite3.Ok or Sqlite3.Row or Sqlite3.Done ? null : ErrorMessage;
             _ = Sqlite.sqlite3_finalize(statement);
+            SqlFunction.ThrowIfBug(code);
             return said is null || SqliteErrors.BlamesStatement(code) || Limit.IsReached ? said : throw StorageFailed(code, said);
         }
     }

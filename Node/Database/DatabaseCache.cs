@@ -241,6 +241,31 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
+    /// <summary>Rolls a database back and closes it, even if it is leased. Running queries are repeated; read transactions end.</summary>
+    /// <exception cref="IOException">The storage failed: the node must stop.</exception>
+    public void Abandon(string name)
+    {
+        var database = BeginChange(name);
+        try
+        {
+            database?.Writer.Abandon();
+
+            // Closing syncs too, but ignores errors.
+            DatabaseFile.FlushLog(PathOf(name));
+        }
+        finally
+        {
+            try
+            {
+                database?.CloseForReplacement();
+            }
+            finally
+            {
+                EndChange(name, null, null);
+            }
+        }
+    }
+
     /// <summary>Closes a database whose file is bad, and moves or deletes that. Running queries are repeated.</summary>
     /// <param name="name">The database. Its file need not exist.</param>
     /// <param name="quarantine">The folder for the file; null to delete it.</param>

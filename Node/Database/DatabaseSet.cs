@@ -47,6 +47,9 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Raised after a change of the library, with the problems that it caused.</summary>
     internal event Action<SqliteLibrary, RecomputeReport>? LibraryChanged;
 
+    /// <summary>Gets an exception from opening <c>main</c>, and returns whether the other databases may be used without it.</summary>
+    public Func<Exception, bool> SurvivesInMain { get; set; } = _ => false;
+
     /// <summary>The folder of the files.</summary>
     public string Folder => _databases.Folder;
 
@@ -569,6 +572,23 @@ internal sealed class DatabaseSet : IDisposable
             ChangeNotifier.NotifyAll();
         });
 
+    /// <summary>
+    /// Rolls a file back after an unexpected exception. A database gets a new writer at its next use. The cluster's file stays open,
+    /// because it executes no client's SQL.
+    /// </summary>
+    /// <inheritdoc cref="DatabaseCache.Abandon" path="/exception"/>
+    public void Abandon(string name)
+    {
+        if (name == DatabaseName.Cluster)
+        {
+            RollBackCluster();
+        }
+        else
+        {
+            _databases.Abandon(name);
+        }
+    }
+
     /// <summary>Rolls back the open entry of the cluster's file, if there is one, after its operation has failed.</summary>
     public void RollBackCluster() => _databases.Cluster.Rollback();
 
@@ -588,7 +608,14 @@ internal sealed class DatabaseSet : IDisposable
             if (!Missing.Contains(_mainName))
             {
                 // Most applications use only main. Its lock keeps other programs out, and its problems show at the start.
-                _databases.LeaseForWriting(_mainName).Dispose();
+                try
+                {
+                    _databases.LeaseForWriting(_mainName).Dispose();
+                }
+                catch (Exception e) when (SurvivesInMain(e))
+                {
+                    // Like any other database, it is opened again at its next use, and only that fails.
+                }
             }
         }
         catch (StorageFailedException e) when (mayLack && e.IsDamage && NameOf(e.Path) == _mainName)

@@ -35,6 +35,9 @@ internal sealed class NodeAvailability(
 
     public CancellationToken Stopped => state.Stopping;
 
+    /// <inheritdoc cref="FileHealth.IsStoppedByBug"/>
+    public bool IsStoppedByBug(string database) => health.Of(database).IsStoppedByBug;
+
     public Failure? Refusal(string? database) =>
         !health.CanServe(database) ? Unavailable(database)
         : AwaitsRestore ? Restoring
@@ -52,6 +55,7 @@ internal sealed class NodeAvailability(
         var data = name == DatabaseName.Cluster ? "the data" : $"the database \"{name}\"";
         var cause = health.Of(name) switch
         {
+            { Reason: null, Divergence: { IsOfBug: true } bug } => bug.Reason,
             { Reason: null, Divergence: { } divergence } =>
                 $"This node and others disagree about log entry {divergence.Index} of {data}, and the voters have not decided yet.",
             { IsOutdated: true, Reason: var reason } => reason,

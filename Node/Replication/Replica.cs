@@ -74,6 +74,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             SnapshotInstallation.Recover(folder, Log);
             Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
             Databases.Missing.NextQuarantine = () => DatabaseQuarantine.NextFolder(folder, time.GetUtcNow());
+            var errors = new InternalErrors(Databases, logger);
+            Databases.SurvivesInMain = errors.SurvivesInMain;
             Copies = new(folder, Log.LogId, runtime);
             var replacement = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
             Health = new(runtime);
@@ -202,15 +204,26 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             var answers = new BatchAnswers(Id, Raft, queue, responder, logger, stopped.Token);
             var runner = new BatchRunner(Id, Databases, Scheduler, queue, transactions, admission, answers, options);
             var proposer = new EntryProposer(Databases, Raft, Scheduler, Applied, Directory, clock, Disks, options);
-            var batches = new BatchExecutor(Scheduler, queue, transactions, admission, runner, proposer, answers, instruments, time);
+            var batches = new BatchExecutor(
+                Scheduler,
+                queue,
+                transactions,
+                admission,
+                runner,
+                proposer,
+                answers,
+                errors,
+                instruments,
+                time
+            );
             var committer = new BatchCommitter(Databases, Scheduler, transactions, Applied, answers, instruments, time);
 
             // Entries and copies, on every node
             var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Health, instruments, runtime);
-            var divergent = new DivergentEntries(Databases, Scheduler, entries, Pending, Applied, replayed, Health, this, time);
+            var divergent = new DivergentEntries(Id, Databases, Scheduler, entries, Pending, Applied, replayed, Health, this, time);
             var remover = new BadFileRemover(folder, Databases, Log, Scheduler, transactions, Health, this, replacement, time);
             var lanes = new LaneRestart(Databases, Log, Scheduler, Pending, Position, Applied, replayed);
-            var copies = new CopyInstaller(folder, Databases, Copies, entries, this);
+            var copies = new CopyInstaller(folder, Databases, Copies, entries, errors, this);
             var snapshots = new SnapshotInstaller(folder, Databases, Raft, Applied, lanes, remover, copies, runtime, stopped.Token);
             var steps = new WriteSteps(
                 Databases,
@@ -224,7 +237,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 remover,
                 copies,
                 snapshots,
-                _retention
+                _retention,
+                errors
             );
             Workers = new(Scheduler, steps, Raft, Log.Disk, runtime, stopped);
             if (Databases.IsOpen)

@@ -51,7 +51,8 @@ namespace DistDb.Node.Transport;
 /// 37 VerificationNotice     result:bytes
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address] caller
 /// 41 MembershipRefused      number failure
-///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address)
+///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
+///                           32 the code is Internal, and was sent as SqlError for version 0.4)
 ///                           [SQLite code] [statement] [result bytes] [counters]
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
@@ -787,7 +788,7 @@ internal static class PeerMessageCodec
 
     private static void WriteFailure(WireWriter writer, Failure failure)
     {
-        writer.WriteByte((byte)failure.Code);
+        writer.WriteByte((byte)failure.ToCompatibleCode());
         writer.WriteText(failure.Detail);
         writer.WriteByte(
             (byte)(
@@ -796,6 +797,7 @@ internal static class PeerMessageCodec
                 | (failure.ResultBytes is null ? 0 : 4)
                 | (failure.Counters is null ? 0 : 8)
                 | (failure.Address is null ? 0 : 16)
+                | (failure.Code == FailureCode.Internal ? 32 : 0)
             )
         );
         if (failure.SqliteCode is { } code)
@@ -829,6 +831,7 @@ internal static class PeerMessageCodec
         var code = (FailureCode)reader.ReadByte();
         var detail = reader.ReadText();
         var has = reader.ReadByte();
+        code = (has & 32) != 0 ? FailureCode.Internal : code;
         return new(code, detail, (has & 1) != 0 ? reader.ReadInt32() : null, (has & 2) != 0 ? reader.ReadInt32() : null)
         {
             ResultBytes = (has & 4) != 0 ? reader.ReadSigned() : null,

@@ -1,5 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
@@ -321,22 +320,5 @@ public sealed class HealingTests
         cluster.Tamper(1, change, "a");
         await cluster.StartAsync(1);
         return cluster;
-    }
-
-    private static async Task RecreateAsync(ScenarioCluster cluster, string name)
-    {
-        await ChangeAsync(cluster, new DropDatabaseOperation(name, IfExists: false));
-        await CreateAsync(cluster, name);
-    }
-
-    /// <summary>Replaces a database with a backup of another.</summary>
-    private static async Task RestoreAsync(ScenarioCluster cluster, string source, string name)
-    {
-        var backups = Directory.CreateDirectory(Path.Combine(cluster.Folder, "backups")).FullName;
-        (await cluster[0].Backups.BackUpAsync(source, isStrong: true, backups, default)).Failure.Should().BeNull();
-        var path = DatabaseFile.PathIn(backups, source);
-        ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
-        var restored = await cluster[0].Loader.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
-        restored.Should().BeOfType<WriteResult.Done>();
     }
 }

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
@@ -53,6 +54,23 @@ internal static class TenantCluster
     {
         await ChangeAsync(cluster, new CreateDatabaseOperation(name, IfNotExists: false));
         await DoAsync(cluster, 0, name, "CREATE TABLE t AS SELECT 0 AS n");
+    }
+
+    public static async Task RecreateAsync(ScenarioCluster cluster, string name)
+    {
+        await ChangeAsync(cluster, new DropDatabaseOperation(name, IfExists: false));
+        await CreateAsync(cluster, name);
+    }
+
+    /// <summary>Replaces a database with a backup of another.</summary>
+    public static async Task RestoreAsync(ScenarioCluster cluster, string source, string name)
+    {
+        var backups = Directory.CreateDirectory(Path.Combine(cluster.Folder, "backups")).FullName;
+        (await cluster[0].Backups.BackUpAsync(source, isStrong: true, backups, default)).Failure.Should().BeNull();
+        var path = DatabaseFile.PathIn(backups, source);
+        ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
+        var restored = await cluster[0].Loader.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
+        restored.Should().BeOfType<WriteResult.Done>();
     }
 
     public static async Task ChangeAsync(ScenarioCluster cluster, Operation operation) =>

@@ -13,9 +13,16 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
     /// <summary>How wrong the time of day is. It does not affect timestamps and timers.</summary>
     public TimeSpan Offset { get; set; }
 
+    /// <summary>Called for each timestamp, and before the runtime takes a lock, so that a test can make most code throw.</summary>
+    public Action? Reading { get; set; }
+
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    public override long GetTimestamp() => (_uptime + (loop.Now * rate)).Ticks;
+    public override long GetTimestamp()
+    {
+        Reading?.Invoke();
+        return (_uptime + (loop.Now * rate)).Ticks;
+    }
 
     public override DateTimeOffset GetUtcNow() => _start + (loop.Now * rate) + Offset;
 

@@ -78,7 +78,7 @@ internal class SimulatedCluster : IAsyncDisposable
             Timeline.Add($"node {node}", message);
         }
 
-        if (exception is null ? level == LogLevel.Critical && !MayStop.Contains(node) : level >= LogLevel.Error)
+        if (exception is null or InjectedBugException ? level == LogLevel.Critical && !MayStop.Contains(node) : level >= LogLevel.Error)
         {
             Failures.Add((node, $"{message} {exception}"));
         }

@@ -90,6 +90,7 @@ internal sealed class SimulatedRuntime(EventLoop loop, SimulatedClock clock, Sim
 
     public override Lock.Scope Enter(Lock mutex)
     {
+        clock.Reading?.Invoke();
         while (!mutex.TryEnter())
         {
             loop.Park(_pollInterval);

@@ -35,15 +35,22 @@ internal static unsafe class Bm25Function
     private static void Run(ExtensionApi* api, nint match, nint context, int weightCount, nint* weights)
     {
         var sqlite = ((SqliteLibrary)GCHandle.FromIntPtr(api->UserData(match)).Target!).Api;
-        var code = Score(sqlite, api, match, new(weights, weightCount), out var score);
-        if (code == Sqlite3.Ok)
+        try
         {
-            // Negative, so that the best match is sorted first.
-            sqlite.sqlite3_result_double(context, -score);
+            var code = Score(sqlite, api, match, new(weights, weightCount), out var score);
+            if (code == Sqlite3.Ok)
+            {
+                // Negative, so that the best match is sorted first.
+                sqlite.sqlite3_result_double(context, -score);
+            }
+            else
+            {
+                sqlite.sqlite3_result_error_code(context, code);
+            }
         }
-        else
+        catch (Exception e)
         {
-            sqlite.sqlite3_result_error_code(context, code);
+            SqlFunction.FailWithBug(sqlite, context, e);
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using System.Text;
 
@@ -19,6 +20,9 @@ internal static unsafe class SqlFunction
     /// </summary>
     public const int OnlyInStatements = 0x1 | Deterministic | 0x80000;
 
+    /// <summary>SQLITE_INTERNAL.</summary>
+    private const int InternalError = 2;
+
     /// <summary>
     /// The functions that SQLite calls. There is one for each library, because SQLite does not say which library calls. They are never
     /// released.
@@ -27,9 +31,13 @@ internal static unsafe class SqlFunction
 
     private static readonly ConcurrentDictionary<(Sqlite3 Sqlite, Completion Function), NativeCompletion> _completions = new();
 
+    /// <summary>The exception with which a function has just failed on this thread, or null.</summary>
+    [ThreadStatic]
+    private static ExceptionDispatchInfo? _bug;
+
     /// <summary>
     /// An SQL function, or the part of an aggregate function that processes a row. A <see cref="FormatException"/> or
-    /// <see cref="OverflowException"/> ends the statement with its message; other exceptions are not allowed.
+    /// <see cref="OverflowException"/> ends the statement with its message; for others, see <see cref="ThrowIfBug"/>.
     /// </summary>
     /// <param name="sqlite">The library that calls it.</param>
     /// <param name="context">Receives the result (sqlite3_context).</param>
@@ -66,7 +74,7 @@ internal static unsafe class SqlFunction
     /// <param name="name">The function's name in UTF-8.</param>
     /// <param name="flags">As in <see cref="Register"/>.</param>
     /// <param name="step">Called for each row; a static method.</param>
-    /// <param name="finish">Called after the last row; a static method that does not throw.</param>
+    /// <param name="finish">Called after the last row; a static method.</param>
     public static void RegisterAggregate(
         Sqlite3 sqlite,
         nint database,
@@ -76,7 +84,7 @@ internal static unsafe class SqlFunction
         Completion finish
     )
     {
-        var last = _completions.GetOrAdd((sqlite, finish), static key => c => key.Function(key.Sqlite, c));
+        var last = _completions.GetOrAdd((sqlite, finish), static key => c => Finish(key.Sqlite, key.Function, c));
         Create(
             sqlite,
             database,
@@ -100,6 +108,26 @@ internal static unsafe class SqlFunction
         }
     }
 
+    /// <summary>Ends the statement, and keeps an exception until SQLite has returned. Passing through it would end the process.</summary>
+    public static void FailWithBug(Sqlite3 sqlite, nint context, Exception error)
+    {
+        _bug = ExceptionDispatchInfo.Capture(error);
+        sqlite.sqlite3_result_error_code(context, InternalError);
+    }
+
+    /// <summary>
+    /// Throws the exception of <see cref="FailWithBug"/>, if that has caused a result code. As an ordinary SQL error, it would be a result
+    /// on which two followers could agree, and they would undo an acknowledged write.
+    /// </summary>
+    public static void ThrowIfBug(int code)
+    {
+        if (code == InternalError && _bug is { } bug)
+        {
+            _bug = null;
+            bug.Throw();
+        }
+    }
+
     private static nint PointerTo(Sqlite3 sqlite, Implementation function) =>
         Marshal.GetFunctionPointerForDelegate(
             _functions.GetOrAdd((sqlite, function), static key => (c, n, a) => Run(key.Sqlite, key.Function, c, n, a))
@@ -114,6 +142,22 @@ internal static unsafe class SqlFunction
         catch (Exception e) when (e is FormatException or OverflowException)
         {
             Fail(sqlite, context, e.Message);
+        }
+        catch (Exception e)
+        {
+            FailWithBug(sqlite, context, e);
+        }
+    }
+
+    private static void Finish(Sqlite3 sqlite, Completion function, nint context)
+    {
+        try
+        {
+            function(sqlite, context);
+        }
+        catch (Exception e)
+        {
+            FailWithBug(sqlite, context, e);
         }
     }
 

@@ -175,6 +175,7 @@ internal static class SqliteErrors
     public static Failure ToFailure(Connection connection, int code)
     {
         connection.ThrowIfCallbackFailed();
+        SqlFunction.ThrowIfBug(code);
         var cause = CauseOf(code);
         if (cause != Cause.FileSystem && connection.Limit.Exceeded is { } exceeded)
         {

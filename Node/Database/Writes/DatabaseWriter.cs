@@ -567,6 +567,18 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Suspend() => _session.Suspend();
 
+    /// <summary>
+    /// Releases the write lock after an unexpected exception. Only <see cref="Dispose"/> may follow, which would keep the lock if the
+    /// exception has leaked a statement.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void Abandon()
+    {
+        _connection.Limit.Disarm();
+        _connection.Authorizer.Bypass = true;
+        _transaction.Rollback();
+    }
+
     /// <summary>Closes the file, and rolls back an open entry.</summary>
     public void Dispose()
     {

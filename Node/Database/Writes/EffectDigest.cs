@@ -31,6 +31,9 @@ internal static class EffectDigest
     /// <summary>The digest of a file that is at another entry than the leader's was.</summary>
     public static ulong OfPosition(long index) => Of(ordinal: -1, Done, index, 0);
 
+    /// <summary>The digest of an entry that a node cannot apply. It differs between nodes, so that a bug never gets a majority.</summary>
+    public static ulong OfBug(int node) => Of(ordinal: -1, (byte)FailureCode.Internal, node, 0);
+
     private static ulong Of(int ordinal, byte kind, long first, long second, ulong hash = 0)
     {
         Span<byte> bytes = stackalloc byte[21];

@@ -33,14 +33,15 @@ internal sealed class BadFiles(
     /// <param name="name">The file.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="unfitDonors">The nodes whose files may be just as bad.</param>
-    public void Discard(string name, string reason, IReadOnlyList<NodeId> unfitDonors)
+    /// <param name="isObsolete">See <see cref="RepairRequest.IsObsolete"/>.</param>
+    public void Discard(string name, string reason, IReadOnlyList<NodeId> unfitDonors, bool isObsolete = false)
     {
         if (health.Of(name).State != ContentState.BeingReplaced)
         {
             // With five voters, two nodes can be outvoted together. The other one may not know it yet, and would hand out its bad file.
             requests.Avoid(name, unfitDonors);
             MarkBad(name, reason);
-            scheduler.Repair(new(reason, name));
+            scheduler.Repair(new(reason, name) { IsObsolete = isObsolete });
         }
     }
 }

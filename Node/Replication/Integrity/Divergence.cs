@@ -11,4 +11,8 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="Since">When it was detected.</param>
 /// <param name="IsOfCommit">Whether SQLite rejected the commit, which the leader did not know yet when it recorded the entry.</param>
 /// <param name="Database">The file in which the effect differs.</param>
-internal sealed record Divergence(LogIndex Index, ulong Effect, string Reason, DateTimeOffset Since, bool IsOfCommit, string Database);
+internal sealed record Divergence(LogIndex Index, ulong Effect, string Reason, DateTimeOffset Since, bool IsOfCommit, string Database)
+{
+    /// <summary>Whether a bug has kept this node from computing any effect. Then the entry cannot be overruled here.</summary>
+    public bool IsOfBug { get; init; }
+}

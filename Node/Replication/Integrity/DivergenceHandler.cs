@@ -45,7 +45,7 @@ internal sealed partial class DivergenceHandler(
     /// <summary>Called by a worker.</summary>
     public void OnDiffered(Divergence divergence)
     {
-        if (directory.Membership.Voters.Any(v => v != directory.Self))
+        if (divergence.IsOfBug || directory.Membership.Voters.Any(v => v != directory.Self))
         {
             LogDiffers(divergence.Reason);
         }
@@ -79,11 +79,12 @@ internal sealed partial class DivergenceHandler(
         List<LogIndex> undecided = [];
         foreach (var question in _questions)
         {
-            if (question.Majority == question.Own || (question.Majority is null && _kept.ContainsKey(question.Database)))
+            var isRight = question.Majority == question.Own || (question.Majority is null && _kept.ContainsKey(question.Database));
+            if (isRight && !health.Of(question.Database).IsStoppedByBug)
             {
                 scheduler.Overrule(question.Index);
             }
-            else if (question.Majority is { } majority)
+            else if (!isRight && question.Majority is { } majority)
             {
                 var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
                 var reason = $"{DescribeDifference(question)} The voters have decided for {what}: {question.Votes.Describe()}.";
@@ -114,7 +115,7 @@ internal sealed partial class DivergenceHandler(
             question switch
             {
                 null => "The voters are being asked.",
-                { Majority: null } => DescribeUndecided(question),
+                _ when question.Majority is null || file.IsStoppedByBug => DescribeUndecided(question),
                 _ when question.Majority == question.Own => "A majority observed the same result as this node, which resumes immediately.",
                 _ => "The voters have decided for a different result, so the bad file will be moved aside.",
             },
@@ -146,7 +147,8 @@ internal sealed partial class DivergenceHandler(
             badFiles.Discard(
                 question.Database,
                 $"{DescribeDifference(question)} The database was dropped or restored before the decision.",
-                []
+                [],
+                isObsolete: true
             );
         }
     }
@@ -155,14 +157,18 @@ internal sealed partial class DivergenceHandler(
         health.Of(question.Database).Divergence?.Reason
         ?? $"The data in {databases.PathOf(question.Database)} is wrong: entry {question.Index} had another result on other nodes.";
 
-    private static string DescribeUndecided(OpenQuestion question) =>
-        $"{question.Votes.Quorum} of {question.Votes.VoterCount} voters must observe the same result. So far: {question.Votes.Describe()}. "
-        + "Nothing was changed. Start the missing nodes (a copy of another node's file does not count), or "
-        + (
-            question.Database == DatabaseName.Cluster
-                ? "stop the node that you consider damaged and start it once with --rebuild."
-                : $"choose a node's data with distdb verify --keep NODE --database {question.Database}."
-        );
+    private string DescribeUndecided(OpenQuestion question) =>
+        health.Of(question.Database).IsStoppedByBug
+            ? "The file and the log are kept until the voters confirm the result of another node. Start the missing nodes. If no node can "
+                + "apply the entry, restart them with a version that fixes the bug, or restore or drop the database."
+            : $"{question.Votes.Quorum} of {question.Votes.VoterCount} voters must observe the same result. "
+                + $"So far: {question.Votes.Describe()}. "
+                + "Nothing was changed. Start the missing nodes (a copy of another node's file does not count), or "
+                + (
+                    question.Database == DatabaseName.Cluster
+                        ? "stop the node that you consider damaged and start it once with --rebuild."
+                        : $"choose a node's data with distdb verify --keep NODE --database {question.Database}."
+                );
 
     /// <summary>Called by a worker when this node has ended a tie.</summary>
     [LoggerMessage(

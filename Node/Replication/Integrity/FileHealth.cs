@@ -38,6 +38,9 @@ internal sealed record FileHealth
     /// <summary>Whether the content is bad again after several repairs, so that this process requests no more copies.</summary>
     public bool IsBeyondRepair => State == ContentState.BeingReplaced && !IsOutdated && RepairCount >= RepairCountMax;
 
+    /// <summary>Whether a bug keeps this node from applying the next entry.</summary>
+    public bool IsStoppedByBug => Divergence is { IsOfBug: true };
+
     /// <summary>Whether clients are served at all.</summary>
     public bool CanServe => State != ContentState.BeingReplaced && Divergence is null;
 
@@ -48,8 +51,8 @@ internal sealed record FileHealth
     public bool IsTrusted => IsSound && !IsDisputed;
 
     /// <summary>
-    /// Its part of <see cref="HealthMonitor.Trouble"/>. A lane that waits at an entry is the worst, because its node cannot drop the
-    /// database.
+    /// Its part of <see cref="HealthMonitor.Trouble"/>. A lane that waits at an entry is the worst, because its node cannot truncate its
+    /// log.
     /// </summary>
     public int Trouble =>
         Divergence is not null ? 3

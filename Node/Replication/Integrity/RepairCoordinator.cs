@@ -72,7 +72,7 @@ internal sealed partial class RepairCoordinator(
     /// <exception cref="DatabaseTamperedException">There is no other node.</exception>
     public void OnRepairBegins(RepairRequest request)
     {
-        if (directory.Peers.Count == 0)
+        if (directory.Peers.Count == 0 && !request.IsObsolete)
         {
             throw new DatabaseTamperedException($"{request.Reason} {NoDonor}");
         }

@@ -150,7 +150,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
             Convert.FromHexString(write.Command.TokenId ?? ""),
             write.DatabaseId,
             write.Conflict?.Time.ToUnixTimeMilliseconds(),
-            (int?)failure?.Code,
+            (int?)failure?.ToCompatibleCode(),
             failure?.Detail,
             failure?.SqliteCode,
             failure?.StatementIndex,

@@ -162,6 +162,12 @@ internal sealed class TentativeCopies(
             var failure = OnFailed(write.Database, e);
             return answer ?? new WriteResult.NotDone(failure);
         }
+        catch
+        {
+            // The copy has an open transaction in an unknown state, in which all later writes would fail.
+            Invalidate(write.Database);
+            throw;
+        }
 
         bool Keep(WriteOutcome.Succeeded succeeded)
         {

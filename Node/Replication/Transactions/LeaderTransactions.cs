@@ -270,6 +270,15 @@ internal sealed class LeaderTransactions(
         }
     }
 
+    /// <summary>A lane has given up its open entry, if it had one. The log decides about the commits in it.</summary>
+    public void EntryDiscarded(OpenEntry? entry)
+    {
+        foreach (var (write, _) in entry?.Batch?.Succeeded.Where(s => s.Write.Command.Interactive is not null) ?? [])
+        {
+            Committed(write.Command);
+        }
+    }
+
     /// <summary>Ends the transactions of a database that is dropped or replaced.</summary>
     public void DatabaseGone(string database) =>
         Change(() =>
@@ -398,6 +407,12 @@ internal sealed class LeaderTransactions(
         try
         {
             outcome = Execute(transaction, request, hasTurn, execution.Token);
+        }
+        catch (Exception e) when (InternalErrors.IsBug(e))
+        {
+            // This answer shows no data, so it need not wait for the open entry.
+            (outcome, entry) = (new(null, InternalErrors.Failure, IsOver: true), null);
+            throw;
         }
         finally
         {

@@ -174,7 +174,8 @@ internal sealed class DatabaseLoader(
                 return new WriteResult.NotDone(failure);
             }
 
-            load = load with { ByteCount = length, IsOfLost = load.Replaces && databases.Missing.Contains(load.Name) };
+            var isLost = databases.Missing.Contains(load.Name) || availability.IsStoppedByBug(load.Name);
+            load = load with { ByteCount = length, IsOfLost = load.Replaces && isLost };
             var result = await pending
                 .SubmitAsync(command with { Operation = load }, runtime.Time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
                 .WaitAsync(cancellationToken);

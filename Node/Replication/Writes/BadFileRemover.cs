@@ -11,7 +11,11 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>A request to replace a bad file.</summary>
 /// <param name="Reason">The problem, as a sentence.</param>
 /// <param name="Database">The file. With the cluster's, which lists the databases, all of them are replaced.</param>
-internal sealed record RepairRequest(string Reason, string Database = DatabaseName.Cluster);
+internal sealed record RepairRequest(string Reason, string Database = DatabaseName.Cluster)
+{
+    /// <summary>Whether a drop or restore of the database is committed, so that no copy is needed.</summary>
+    public bool IsObsolete { get; init; }
+}
 
 /// <summary>Moves bad files to quarantine. Its members need all lanes, unless stated otherwise.</summary>
 internal sealed class BadFileRemover(
@@ -61,12 +65,7 @@ internal sealed class BadFileRemover(
     public void SetAside(Worker worker, RepairRequest request)
     {
         var name = request.Database;
-        foreach (var (write, _) in scheduler.Discard(worker)?.Batch?.Succeeded.Where(s => s.Write.Command.Interactive is not null) ?? [])
-        {
-            // The log decides about the commit.
-            transactions.Committed(write.Command);
-        }
-
+        transactions.EntryDiscarded(scheduler.Discard(worker));
         if (!databases.Names.Contains(name))
         {
             health.Update(name, _ => FileHealth.Good);

@@ -34,8 +34,7 @@ internal sealed class BatchAnswers(
             if (batch.Unlogged[i] is (var write, WriteOutcome.Failed { Failure: { Code: FailureCode.DiskFull } failure }))
             {
                 batch.Unlogged.RemoveAt(i--);
-                queue.Refuse(write.Command.Id, failure, batch.Term);
-                responder.Refuse(write.Command.Id, batch.Term, failure);
+                Refuse(write, batch.Term, failure);
             }
         }
     }
@@ -95,8 +94,7 @@ internal sealed class BatchAnswers(
             switch (outcome)
             {
                 case WriteOutcome.Failed { Failure: var failure }:
-                    queue.Refuse(id, failure, batch.Term);
-                    responder.Refuse(id, batch.Term, failure);
+                    Refuse(write, batch.Term, failure);
                     break;
                 case WriteOutcome.Duplicate { Index: var index, Results: var results }:
                     queue.Forget(id, batch.Term);
@@ -106,6 +104,13 @@ internal sealed class BatchAnswers(
                     throw new UnreachableException(outcome.GetType().Name);
             }
         }
+    }
+
+    /// <summary>Fails a write at once. Its repetitions get the same answer.</summary>
+    public void Refuse(QueuedWrite write, Term term, Failure failure)
+    {
+        queue.Refuse(write.Command.Id, failure, term);
+        responder.Refuse(write.Command.Id, term, failure);
     }
 
     /// <summary>Refuses the write at which this node stops. It must not be sent to the next leader, which would stop as well.</summary>

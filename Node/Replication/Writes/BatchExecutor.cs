@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Telemetry;
 
@@ -16,6 +17,7 @@ internal sealed class BatchExecutor(
     BatchRunner runner,
     EntryProposer proposer,
     BatchAnswers answers,
+    InternalErrors errors,
     NodeInstruments instruments,
     TimeProvider time
 )
@@ -32,19 +34,41 @@ internal sealed class BatchExecutor(
         }
 
         var context = proposer.NewContext();
-        var run = new BatchRun(batch, admission.Rules, running);
+        try
+        {
+            Execute(worker, step, candidates, new(batch, admission.Rules, running), context);
+        }
+        catch (Exception e) when (batch.ProposedAt == 0)
+        {
+            QueuedWrite[] writes = [.. batch.Writes.Concat(candidates).DistinctBy(w => w.Command.Id).OrderBy(w => w.Command.Id.Sequence)];
+            if (!InternalErrors.IsBug(e))
+            {
+                // The database cannot be used, and nothing was proposed. The next leader can execute the writes at once.
+                queue.PutBack(writes, batch.Term);
+                throw;
+            }
+
+            errors.Contain(batch.Scope.Lane, e);
+            if (writes is [var culprit])
+            {
+                answers.Refuse(culprit, batch.Term, InternalErrors.Failure);
+            }
+            else
+            {
+                // The write that was running need not be the cause. Executed alone, only the cause fails again.
+                queue.PutBack([.. writes.Select(write => write with { RunsAlone = true })], batch.Term);
+            }
+        }
+    }
+
+    /// <param name="candidates">The writes. Emptied once the batch has the outcomes of all that were not put back.</param>
+    private void Execute(Worker worker, WriteStep.Execute step, List<QueuedWrite> candidates, BatchRun run, EntryContext context)
+    {
+        var batch = run.Batch;
         try
         {
             runner.ExecuteInOrder(candidates, run, context);
-        }
-        catch
-        {
-            // The database cannot be used, and nothing was proposed. The next leader can execute the writes at once.
-            queue.PutBack(
-                [.. batch.Writes.Concat(candidates).DistinctBy(w => w.Command.Id).OrderBy(w => w.Command.Id.Sequence)],
-                batch.Term
-            );
-            throw;
+            candidates.Clear();
         }
         finally
         {

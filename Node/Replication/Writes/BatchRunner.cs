@@ -134,7 +134,8 @@ internal sealed class BatchRunner(
                 ? ExecuteWrite(write.Command, batch, rights, limit)
                 : ExecuteCommit(ref write, run, rights, limit);
         }
-        catch (Exception e) when (e is not (DatabaseTamperedException or StorageFailedException { IsOfFile: true }))
+        catch (Exception e)
+            when (e is not (DatabaseTamperedException or StorageFailedException { IsOfFile: true }) && !InternalErrors.IsBug(e))
         {
             answers.RefuseFatal(write, batch.Term);
             throw;

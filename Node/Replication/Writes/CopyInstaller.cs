@@ -7,7 +7,14 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>Installs the copies of single databases, and keeps the records of all copies that arrive.</summary>
-internal sealed class CopyInstaller(NodeFolder folder, DatabaseSet databases, CopyRecords copies, EntryApplier entries, IWriteEvents events)
+internal sealed class CopyInstaller(
+    NodeFolder folder,
+    DatabaseSet databases,
+    CopyRecords copies,
+    EntryApplier entries,
+    InternalErrors errors,
+    IWriteEvents events
+)
 {
     /// <summary>Installs the copy of a missing database. Needs only its lane.</summary>
     public void InstallOne(Worker worker, ReceivedSnapshot snapshot)
@@ -24,6 +31,11 @@ internal sealed class CopyInstaller(NodeFolder folder, DatabaseSet databases, Co
             catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
             {
                 events.SnapshotDamaged(snapshot, e.Message);
+            }
+            catch (Exception e) when (InternalErrors.IsBug(e))
+            {
+                // The copy is deleted. The next one includes the entry that this node cannot apply.
+                errors.Log(name, e);
             }
 
             Record(snapshot, isComplete: true);

@@ -11,6 +11,7 @@ namespace DistDb.Node.Replication.Writes;
 /// voters agree with this node. All workers use it at once.
 /// </summary>
 internal sealed class DivergentEntries(
+    NodeId self,
     DatabaseSet databases,
     WriteScheduler scheduler,
     EntryApplier entries,
@@ -32,6 +33,33 @@ internal sealed class DivergentEntries(
 
         var (name, now) = (worker.Step!.Scope!.Lane, time.GetUtcNow());
         var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name);
+        health.Update(name, file => file.Diverged(divergence));
+        events.Diverged(divergence);
+    }
+
+    /// <summary>
+    /// A bug has kept this node from applying an entry. Its lane waits as after a mismatch, so the file is replaced only if another node
+    /// has applied the entry. If several entries shared the step, they are first applied one by one, to find the cause.
+    /// </summary>
+    /// <param name="worker">Has the lane, and has rolled back.</param>
+    /// <param name="name">The database.</param>
+    /// <param name="index">The last entry of the step.</param>
+    public void OnBug(Worker worker, string name, LogIndex index)
+    {
+        if (worker.Step is WriteStep.Commit)
+        {
+            // SQLite may have committed. The lane would then pass the entries without an answer, and their writes would be sent again.
+            pending.Skipped();
+        }
+
+        if (!scheduler.Mismatched(worker, index))
+        {
+            return;
+        }
+
+        var reason = $"A bug in DistDb keeps this node from applying entry {index} to the database \"{name}\" (event 444).";
+        var effect = replayed.OverruledAt(index) ?? EffectDigest.OfBug(self.Value);
+        var divergence = new Divergence(index, effect, reason, time.GetUtcNow(), IsOfCommit: false, name) { IsOfBug = true };
         health.Update(name, file => file.Diverged(divergence));
         events.Diverged(divergence);
     }

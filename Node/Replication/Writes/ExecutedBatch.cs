@@ -17,7 +17,7 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
     /// <summary>When the execution began, as a timestamp.</summary>
     public long BegunAt { get; } = begunAt;
 
-    /// <summary>When it was proposed, as a timestamp.</summary>
+    /// <summary>When it was proposed, as a timestamp; 0 until then.</summary>
     public long ProposedAt { get; set; }
 
     /// <summary>Writes that are part of the log entry.</summary>

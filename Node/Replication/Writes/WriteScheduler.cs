@@ -59,6 +59,7 @@ internal sealed class WriteScheduler
     // The entry up to which the query history is due, and when that is raised next.
     private LogIndex _historyDue;
     private Deadline _historyAt;
+    private bool _isHistoryStopped;
 
     // This leader's proposals that were discarded. Until the log has decided about them, it cannot know the content of their lanes.
     private readonly List<OpenEntry> _discarded = [];
@@ -485,15 +486,15 @@ internal sealed class WriteScheduler
         entry.Answer(_pending);
     }
 
-    /// <summary>An entry of a step has another effect than recorded, or its file has rejected it. The worker has rolled back.</summary>
+    /// <summary>An entry of a step has another effect than recorded, or cannot be applied. The worker has rolled back.</summary>
     /// <returns>Whether the lane now waits for <see cref="Overrule"/> or <see cref="Repair"/>. Otherwise, it first applies the entries
     /// before that one, because the voters must compare it on top of them.</returns>
     public bool Mismatched(Worker worker, LogIndex index)
     {
         using var turn = Enter();
-        var lane = Held(worker, worker.Step!.Scope!.Lane);
+        var lane = Held(worker, worker.Step is WriteStep.Overrule(_, var entry) ? entry.Scope.Lane : worker.Step!.Scope!.Lane);
         Discard(lane);
-        lane.AloneUpTo = index;
+        (lane.AloneUpTo, lane.MayOverrule) = (index, false);
         return lane.HasDiverged = lane.Backlog.Peek().Index == index;
     }
 
@@ -517,7 +518,7 @@ internal sealed class WriteScheduler
         entries.ForEach(PutBack);
     }
 
-    /// <summary>A worker abandons the open entry of its lane because of a bad file. If it is committed, the lane gets it again.</summary>
+    /// <summary>A worker abandons its lane's open entry for a bad file or a bug. If it is committed, the lane gets it again.</summary>
     /// <returns>That entry, or null.</returns>
     public OpenEntry? Discard(Worker worker)
     {
@@ -561,6 +562,13 @@ internal sealed class WriteScheduler
         using var turn = Enter();
         NoteChanged(Held(worker, _lanes.History.Name));
         _lanes.Recorded = index;
+    }
+
+    /// <summary>A bug keeps the query history from recording its next entries. The log keeps them for the node's next start.</summary>
+    public void StopHistory()
+    {
+        using var turn = Enter();
+        _isHistoryStopped = true;
     }
 
     /// <summary>
@@ -665,7 +673,7 @@ internal sealed class WriteScheduler
         foreach (var write in _health.IsTrusted(DatabaseName.Cluster) ? _queue.PeekOperations() : [])
         {
             var scope = EntryScope.Of(write, _host.Databases);
-            if (IsDrained(scope))
+            if (IsDrained(WithoutStopped(scope, write.Operation)))
             {
                 return new WriteStep.Execute(scope, _leadership.Term, write.Id);
             }
@@ -690,6 +698,20 @@ internal sealed class WriteScheduler
         return null;
     }
 
+    /// <summary>
+    /// The lanes that must be drained for an operation. A lane that waits at an entry never is if all nodes have the same bug, and neither
+    /// a drop nor the restore of a lost database depends on its content.
+    /// </summary>
+    private EntryScope WithoutStopped(EntryScope scope, Operation? operation) =>
+        ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { IsOfLost: true } load ? load.Name : null))
+            is { } name
+        && _lanes.Find(name) is { HasDiverged: true, IsFree: true }
+            ? scope with
+            {
+                Others = [.. scope.Others.Where(other => other != name)],
+            }
+            : scope;
+
     /// <summary>The worker with a long write to the database that an operation drops or replaces, unless it is ending; or null.</summary>
     private Worker? FindDoomed(Operation? operation) =>
         ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { Replaces: true } load ? load.Name : null))
@@ -705,6 +727,7 @@ internal sealed class WriteScheduler
         var (recorded, dispatched) = (_lanes.Recorded, _lanes.Dispatched);
         if (
             recorded < dispatched
+            && !_isHistoryStopped
             && _lanes.History.IsFree
             && (!IsInstalling || _isStopping)
             && (recorded < _historyDue || _isStopping || _position.IsAwaited(dispatched, _lanes.History.Name))

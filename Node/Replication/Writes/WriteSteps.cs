@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
@@ -21,7 +22,8 @@ internal sealed class WriteSteps(
     BadFileRemover remover,
     CopyInstaller copies,
     SnapshotInstaller snapshots,
-    LogRetention retention
+    LogRetention retention,
+    InternalErrors errors
 )
 {
     /// <summary>Performs a step. If that finds a bad file, begins its repair instead.</summary>
@@ -29,7 +31,7 @@ internal sealed class WriteSteps(
     {
         try
         {
-            Perform(worker, step);
+            PerformOrContain(worker, step);
             databases.CloseExcess();
         }
         catch (ReplayMismatchException e) when (step is WriteStep.Replay or WriteStep.Commit)
@@ -44,6 +46,64 @@ internal sealed class WriteSteps(
         catch (StorageFailedException e) when (e.IsDamage)
         {
             remover.OnDamage(worker, databases.DescribeDamage(e), e.Path);
+        }
+    }
+
+    /// <summary>
+    /// Whether a node survives a bug in a step. It does not in the cluster's lane, on which all databases depend, nor while it moves or
+    /// syncs files, nor once the scheduler has an entry as applied. Batches and copies contain their bugs themselves.
+    /// </summary>
+    private static bool IsContainable(WriteStep step, Exception error) =>
+        InternalErrors.IsBug(error)
+        && LaneOf(step) != DatabaseName.Cluster
+        && step switch
+        {
+            WriteStep.Replay or WriteStep.Commit({ Stage: not EntryStage.Applied }) => error is not ReplayMismatchException,
+            WriteStep.Transact or WriteStep.Prepare or WriteStep.RollBack or WriteStep.Overrule => true,
+            WriteStep.Compact or WriteStep.Record => true,
+            _ => false,
+        };
+
+    private static string? LaneOf(WriteStep step) => step is WriteStep.Overrule(_, var entry) ? entry.Scope.Lane : step.Scope?.Lane;
+
+    private void PerformOrContain(Worker worker, WriteStep step)
+    {
+        try
+        {
+            Perform(worker, step);
+        }
+        catch (Exception e) when (IsContainable(step, e))
+        {
+            // An open entry is lost with the connection. If it is committed, the lane gets it again from the log.
+            var name = LaneOf(step)!;
+            errors.Contain(name, e);
+            if (step is not (WriteStep.Compact or WriteStep.Overrule))
+            {
+                transactions.EntryDiscarded(scheduler.Discard(worker));
+            }
+
+            switch (step)
+            {
+                case WriteStep.Replay(var next):
+                    divergent.OnBug(worker, name, next[^1].Index);
+                    break;
+                case WriteStep.Commit(var entry):
+                    divergent.OnBug(worker, name, entry.Index);
+                    break;
+                case WriteStep.Overrule(_, var entry):
+                    divergent.OnBug(worker, name, entry.Index);
+                    break;
+                case WriteStep.Transact:
+                    // Other transactions may have waited behind the one that has failed.
+                    scheduler.TransactionChanged(name, hasWork: true);
+                    break;
+                case WriteStep.Compact:
+                    scheduler.Compacted(worker, isBusy: false);
+                    break;
+                case WriteStep.Record:
+                    scheduler.StopHistory();
+                    break;
+            }
         }
     }
 

@@ -33,6 +33,18 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
+    public void Version_0_4_reads_an_internal_error_as_an_SQL_error()
+    {
+        var refused = new WriteRefused(new(1, 2, 3), new(4), new(FailureCode.Internal, "bug"));
+        var bytes = Encode([refused]);
+        PeerMessageCodec.ReadAll(bytes, _from, _to).Should().Equal(refused);
+
+        // That version ignores the flags that it does not know.
+        bytes[^1] &= 31;
+        bytes.Should().Equal(Encode([refused with { Failure = new(FailureCode.SqlError, "bug") }]));
+    }
+
+    [Fact]
     public void Damaged_frames_are_rejected_as_invalid_data()
     {
         var random = new RandomCommands(6);

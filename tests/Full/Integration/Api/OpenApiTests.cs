@@ -19,7 +19,7 @@ namespace DistDb.Tests.Integration.Api;
 public sealed partial class OpenApiTests
 {
     /// <summary>Error codes of the web server: see <see cref="Problem.AddCode"/>.</summary>
-    private static readonly string[] _webServersCodes = ["not_found", "method_not_allowed", "internal"];
+    private static readonly string[] _webServersCodes = ["not_found", "method_not_allowed"];
 
     private readonly JsonElement _document = Read();
 

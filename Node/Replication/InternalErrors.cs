@@ -1,0 +1,60 @@
+using System.Data.Common;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Raft;
+using DistDb.Node.Storage;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>Keeps the consequences of a bug in DistDb within one statement or database (ADR 44). Thread safe.</summary>
+internal sealed partial class InternalErrors(DatabaseSet databases, ILogger logger)
+{
+    /// <summary>The error for the client whose statement has hit a bug before its proposal.</summary>
+    public static Failure Failure { get; } =
+        new(
+            FailureCode.Internal,
+            "A bug in DistDb has made this statement fail. It was rolled back, with its transaction. Do not send it again unchanged; "
+                + "please report it with event 444 from the leader's log."
+        );
+
+    /// <summary>
+    /// Whether an exception is a bug that a node can survive. After an error of the disk or the log, or a broken invariant, the node
+    /// cannot know what it has stored, and must stop. Damaged files have their own repair.
+    /// </summary>
+    public static bool IsBug(Exception error) =>
+        error switch
+        {
+            StorageFailedException storage => storage.IsInternalError,
+            IOException or UnauthorizedAccessException or DbException or DatabaseTamperedException => false,
+            RaftStorageException or InvalidDataException or InvariantViolationException => false,
+            _ => error.InnerException is not { } cause || IsBug(cause),
+        };
+
+    /// <summary>Logs a bug, and gives up the connection that it may have left in any state. Needs the database's lane.</summary>
+    public void Contain(string database, Exception error)
+    {
+        Log(database, error);
+        databases.Abandon(database);
+    }
+
+    /// <inheritdoc cref="DatabaseSet.SurvivesInMain"/>
+    public bool SurvivesInMain(Exception error)
+    {
+        if (!IsBug(error))
+        {
+            return false;
+        }
+
+        Log(DatabaseName.Main.Value, error);
+        return true;
+    }
+
+    /// <summary>Logs a bug after which the database is already closed.</summary>
+    [LoggerMessage(
+        EventId = 444,
+        Level = LogLevel.Error,
+        Message = "Internal error in the database \"{Database}\". Its uncommitted changes were rolled back; the node continues. "
+            + "This is a bug in DistDb; please report it."
+    )]
+    public partial void Log(string database, Exception error);
+}
