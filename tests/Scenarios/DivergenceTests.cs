@@ -278,7 +278,6 @@ public sealed class DivergenceTests
 
     /// <summary>Each digit is the number of rows that a node's file has too many.</summary>
     [ScenarioTheory]
-    [InlineData("01")]
     [InlineData("012")]
     [InlineData("0011")]
     [InlineData("01122")]

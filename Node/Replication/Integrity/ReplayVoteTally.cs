@@ -46,7 +46,8 @@ internal sealed class ReplayVoteTally
         get
         {
             var counts = _votes.Where(vote => _members.IsVoter(vote.Key)).CountBy(vote => vote.Value).Select(same => same.Value).ToList();
-            return counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum;
+            // With two voters, a single damaged file on the leader would be enough to replace the only good one.
+            return VoterCount > 2 && counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum;
         }
     }
 

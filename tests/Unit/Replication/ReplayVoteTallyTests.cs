@@ -47,7 +47,7 @@ public sealed class ReplayVoteTallyTests
         Judge(votes, votes.Length, origins).Majority.Should().Be(majority is { } c ? Vote(c) : null);
 
     [Theory]
-    [InlineData("rx", 2, true)]
+    [InlineData("rx", 2, false)]
     [InlineData("rxy", 3, true)]
     [InlineData("rx-", 3, false)]
     [InlineData("rx-y", 3, false)]
