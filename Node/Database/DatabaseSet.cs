@@ -700,7 +700,11 @@ internal sealed class DatabaseSet : IDisposable
 
         if (Missing.Contains(load.Staging) || (target is null && !load.IsOfLost))
         {
-            Missing.SetAside(name, $"The database {PathOf(name)} was restored while this node lacked a file that is needed for that.");
+            Missing.SetAside(
+                name,
+                $"The database {PathOf(name)} was restored while this node lacked a file that is needed for that.",
+                hasMissedRestore: true
+            );
         }
         else
         {

@@ -13,6 +13,9 @@ internal sealed record MissingFile(string Reason, string? QuarantineFolder)
 {
     /// <summary>Whether nothing was wrong with it, but this node has skipped entries that change it, or never had it.</summary>
     public bool IsOutdated { get; init; }
+
+    /// <summary>Whether nothing was wrong with it, but this node lacked the staged file of its restore.</summary>
+    public bool HasMissedRestore { get; init; }
 }
 
 /// <summary>
@@ -54,8 +57,9 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
     /// </summary>
     /// <param name="name">The database.</param>
     /// <param name="reason">The problem, as a sentence.</param>
+    /// <param name="hasMissedRestore">See <see cref="MissingFile.HasMissedRestore"/>.</param>
     /// <exception cref="IOException">The file cannot be moved.</exception>
-    public void SetAside(string name, string reason)
+    public void SetAside(string name, string reason, bool hasMissedRestore = false)
     {
         if (IsAwaited(name))
         {
@@ -64,7 +68,7 @@ internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList lis
         else if (!Contains(name))
         {
             var folder = File.Exists(databases.PathOf(name)) ? NextQuarantine() : null;
-            Remove(name, new(reason, folder), folder);
+            Remove(name, new(reason, folder) { HasMissedRestore = hasMissedRestore }, folder);
         }
     }
 

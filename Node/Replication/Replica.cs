@@ -499,8 +499,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     void IWriteEvents.MovedAside(RepairTask task) => _repair.OnMovedAside(task);
 
-    void IWriteEvents.SnapshotDamaged(ReceivedSnapshot snapshot, string reason) =>
-        LogSnapshotProblem($"The copy of \"{snapshot.Database}\" cannot be used, and another one is requested. {reason}");
+    void IWriteEvents.SnapshotDamaged(ReceivedSnapshot snapshot, string reason) => LogDamagedCopy(snapshot.Database, reason);
 
     void IWriteEvents.SnapshotDone(ReceivedSnapshot snapshot, bool isInstalled)
     {
@@ -585,6 +584,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     [LoggerMessage(EventId = 407, Level = LogLevel.Warning, Message = "{Problem}")]
     private partial void LogSnapshotProblem(string problem);
+
+    [LoggerMessage(
+        EventId = 446,
+        Level = LogLevel.Warning,
+        Message = "The copy of \"{Database}\" cannot be used, and another one is requested. {Reason}"
+    )]
+    private partial void LogDamagedCopy(string database, string reason);
 
     [LoggerMessage(EventId = 416, Level = LogLevel.Warning, Message = "Ignored an invalid message from node {Peer}: {Reason}.")]
     private partial void LogRefused(NodeId peer, string reason);

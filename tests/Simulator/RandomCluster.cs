@@ -11,8 +11,8 @@ namespace DistDb.Tests.Simulator;
 /// <summary>The cluster of a <see cref="Simulation"/>: how its nodes are started, and how clients reach them.</summary>
 internal sealed class RandomCluster : SimulatedCluster
 {
-    /// <summary>An entry has had another effect on a node than on its leader.</summary>
-    private const int DivergenceEvent = 430;
+    /// <summary>All files are bad, one file is bad, an entry has another effect than on its leader, and a copy is damaged.</summary>
+    private static readonly int[] _badFileEvents = [424, 428, 430, 446];
 
     /// <summary>A node has seen the change to the current protocol.</summary>
     private const int ProtocolEvent = 465;
@@ -100,7 +100,7 @@ internal sealed class RandomCluster : SimulatedCluster
             Count("change of the protocol");
         }
 
-        if (!HasChangedFiles && (kind.Id == DivergenceEvent || message.Contains(" is damaged: ", StringComparison.Ordinal)))
+        if (!HasChangedFiles && _badFileEvents.Contains(kind.Id))
         {
             Failures.Add((node, message));
         }

@@ -142,7 +142,15 @@ internal sealed partial class RepairCoordinator(
             return;
         }
 
-        LogLost(missing.Reason, name);
+        if (missing.HasMissedRestore)
+        {
+            LogMissedRestore(name);
+        }
+        else
+        {
+            LogLost(missing.Reason, name);
+        }
+
         if (missing.QuarantineFolder is { } quarantine)
         {
             var what = $"the database \"{name}\" was";
@@ -176,6 +184,13 @@ internal sealed partial class RepairCoordinator(
         Message = "{Reason} This node rejects requests for the database \"{Database}\" until it has a copy from another node."
     )]
     private partial void LogLost(string reason, string database);
+
+    [LoggerMessage(
+        EventId = 445,
+        Level = LogLevel.Warning,
+        Message = "This node lacked a file for the restore of \"{Database}\", and rejects requests for it until it has a copy."
+    )]
+    private partial void LogMissedRestore(string database);
 
     [LoggerMessage(EventId = 426, Level = LogLevel.Information, Message = "Repair: {What} moved to {File}.")]
     private partial void LogMovedAside(string what, string file);
