@@ -1,4 +1,9 @@
+using System.Diagnostics;
+using System.Runtime.InteropServices;
+using DistDb.Node.Database.Native;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Simulator;
 
@@ -42,6 +47,7 @@ internal sealed class Nemesis
             ("hanging disk", Do(machine => machine.Disk.Hangs = machine.Node is not null)),
             ("slow processor", Do(machine => machine.Process?.Runtime.SliceTimeMax = DrawTime(5, 50))),
             ("full disk", Do(machine => machine.Disk.Fill(cluster.Settings.DiskBytes / Random.Pick(8, 16, 40, 1000) ?? 0))),
+            ("bugs in statements", Do(_ => cluster.Voters.ToList().ForEach(machine => machine.Clock.Reading = ThrowSometimes))),
             // After a jump of 24 hours, the cluster would forget its idempotency keys.
             ("wrong clock", Do(machine => machine.Clock.Offset = Note(TimeSpan.FromMinutes(Random.Next(-120, 120))))),
         ];
@@ -122,7 +128,7 @@ internal sealed class Nemesis
             }
 
             machine.KillAtSync(count: null);
-            machine.Clock.Offset = TimeSpan.Zero;
+            (machine.Clock.Offset, machine.Clock.Reading) = (TimeSpan.Zero, null);
             machine.Disk.Heal();
             machine.Process?.Runtime.SliceTimeMax = SimulatedRuntime.UsualSliceTimeMax;
         }
@@ -153,6 +159,27 @@ internal sealed class Nemesis
     {
         _cluster.Timeline.Add("fault", FormattableString.Invariant($"by {time.TotalSeconds} s"));
         return time;
+    }
+
+    /// <summary>Fails some of the writes that a leader executes. It never throws in SQLite's callbacks.</summary>
+    private void ThrowSometimes()
+    {
+        if (DiskScope.Innermost?.Use is not (DiskUse.Write or DiskUse.Cleanup) || Random.Next(10) != 0)
+        {
+            return;
+        }
+
+        var callers = new StackTrace().GetFrames().Select(frame => frame.GetMethod()).ToList();
+        if (
+            callers.Exists(method => method?.DeclaringType == typeof(WriteWorkers))
+            && !callers.Exists(method =>
+                method?.DeclaringType == typeof(SqlFunction) || method?.IsDefined(typeof(UnmanagedCallersOnlyAttribute), false) == true
+            )
+        )
+        {
+            _cluster.HasBugs = true;
+            throw new InjectedBugException();
+        }
     }
 
     private void CutLink(SimulatedMachine machine)

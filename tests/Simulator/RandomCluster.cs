@@ -66,6 +66,9 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>Whether a page of a file was overwritten, so that statements may report damage.</summary>
     public bool HasDamagedFiles { get; set; }
 
+    /// <summary>Whether a bug was injected, so that statements may fail with <see cref="FailureCode.Internal"/>.</summary>
+    public bool HasBugs { get; set; }
+
     /// <summary>The machines of the nodes that belong to the cluster, or are joining it.</summary>
     public IReadOnlyList<SimulatedMachine> Members => [.. _members.Keys.Select(id => Machines[id])];
 
@@ -273,7 +276,8 @@ internal sealed class RandomCluster : SimulatedCluster
         Timeline.AddDetail([(byte)(failure?.Code ?? 0)], () => ("client", $"at node {process.Id}, {request}: {answer} {failure?.Detail}"));
         var isOfDamage =
             HasDamagedFiles && failure is { Code: FailureCode.SqlError } && failure.Detail.Contains("is damaged", StringComparison.Ordinal);
-        if (failure is not null && !process.IsKilled && !isOfDamage && !_usualErrors.Concat(expected).Contains(failure.Code))
+        var isOfBug = HasBugs && failure?.Code == FailureCode.Internal;
+        if (failure is not null && !process.IsKilled && !isOfDamage && !isOfBug && !_usualErrors.Concat(expected).Contains(failure.Code))
         {
             throw new FindingException($"Node {process.Id} has answered {failure.Code} to {request}: {failure.Detail}");
         }

@@ -26,6 +26,13 @@ public sealed class SimulationTests
             "changes followed",
             "shop: feed compared",
         ];
+
+        // Each change of the node or the faults gives a seed another run, and the first few may all lack a rare success.
+        foreach (var seed in Enumerable.Range(TestSize.Seed + 100, 12).TakeWhile(_ => !seen.IsSupersetOf(successes)))
+        {
+            seen.UnionWith((await RunAsync(new(seed))).Counts.Keys);
+        }
+
         seen.Should().Contain(successes, "the checks would also pass if all requests failed");
         seen.Should().ContainMatch("transaction: *, Done");
     }

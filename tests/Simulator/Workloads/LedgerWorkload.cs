@@ -1,6 +1,7 @@
 using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
@@ -184,9 +185,9 @@ internal sealed class LedgerWorkload : Workload
     /// <summary>Checks that an offline write has a reason to be a conflict, and decides whether the operator retries it.</summary>
     private bool Retries(OfflineWrite write)
     {
-        if (write.Conflict!.Failure.Code == FailureCode.Cancelled)
+        if (write.Conflict!.Failure.Code == FailureCode.Cancelled || write.Conflict.Failure.Detail == InternalErrors.Failure.Detail)
         {
-            // An operator has cancelled its submission.
+            // An operator has cancelled its submission, or that has hit an injected bug, whose code the outbox does not store.
             return true;
         }
 
