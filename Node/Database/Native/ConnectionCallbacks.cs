@@ -1,6 +1,5 @@
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
-using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Native;
 
@@ -80,7 +79,7 @@ internal static unsafe class ConnectionCallbacks
         catch (Exception e)
         {
             connection.CallbackError ??= ExceptionDispatchInfo.Capture(e);
-            return Authorizer.Deny;
+            return Sqlite3.Deny;
         }
     }
 

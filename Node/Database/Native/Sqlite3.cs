@@ -21,6 +21,9 @@ internal sealed unsafe class Sqlite3(nint library)
     public const int Row = 100;
     public const int Done = 101;
 
+/// <summary>The result with which an authorizer rejects a statement.</summary>
+public const int Deny = 1;
+
     public const int OpenReadOnly = 0x1;
     public const int OpenReadWrite = 0x2;
     public const int OpenCreate = 0x4;

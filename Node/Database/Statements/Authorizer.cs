@@ -12,9 +12,6 @@ namespace DistDb.Node.Database.Statements;
 /// functions.</param>
 internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 {
-    /// <summary>SQLITE_DENY.</summary>
-    public const int Deny = 1;
-
     private const int Allow = 0;
     private const int Ignore = 2;
 
@@ -494,7 +491,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private int Refuse(string reason)
     {
         Refusal = reason;
-        return Deny;
+        return Sqlite3.Deny;
     }
 
     private static bool IsInternal(ReadOnlySpan<byte> name) => StartsWith(name, "_distdb_"u8);

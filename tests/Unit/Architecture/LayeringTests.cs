@@ -207,6 +207,7 @@ public sealed partial class LayeringTests
         "BackupFolder",
         "SqliteExtensions",
         "GeopolyFunctions",
+        "ColumnDefault",
         "PageSink",
         "ExtensionLoader",
     ];
