@@ -41,7 +41,7 @@ internal static class PragmaRules
     public const string DatabaseList = "database_list";
     public const string DataVersion = "data_version";
 
-    private const string TableList = "table_list";
+    public const string TableList = "table_list";
     private const string Encoding = "encoding";
     private const string BusyTimeout = "busy_timeout";
     private const string WalCheckpoint = "wal_checkpoint";

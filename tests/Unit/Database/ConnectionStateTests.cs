@@ -132,6 +132,19 @@ public sealed class ConnectionStateTests : IDisposable
         Step("PRAGMA short_column_names").Result!.Rows!.Rows[0][0].Integer.Should().Be(1);
     }
 
+    /// <summary>See findings/sqlite-table-list-stops-at-broken-view.sh.</summary>
+    [Fact]
+    public void List_of_tables_does_not_depend_on_the_views_that_were_used()
+    {
+        const string Count = "SELECT sum(ncol) FROM pragma_table_list";
+        _database.Do("CREATE VIEW a AS SELECT 1", "CREATE VIEW broken AS SELECT * FROM missing", "CREATE VIEW z AS SELECT 1");
+        var before = Step(Count).Result!.Rows!.Rows[0][0];
+
+        Step("SELECT * FROM a, z").Failure.Should().BeNull();
+
+        Step(Count).Result!.Rows!.Rows[0][0].Should().Be(before);
+    }
+
     [Fact]
     public void Empty_statements_hide_no_keyword()
     {
