@@ -227,7 +227,19 @@ internal sealed class ArchiveReplay : IDisposable
         if (archived.Overruled is null)
         {
             writer.Begin(context);
-            ordinals.ForEach(i => writer.Replay(batch.Writes[i], i, collectRows: false));
+            try
+            {
+                ordinals.ForEach(i => writer.Replay(batch.Writes[i], i, collectRows: false));
+            }
+            catch (ReplayMismatchException)
+            {
+                // The followers have done the same before they doubted the leader.
+                writer.Rollback();
+                writer.Begin(context);
+                writer.ResetConnection();
+                ordinals.ForEach(i => writer.Replay(batch.Writes[i], i, collectRows: false));
+            }
+
             writer.Commit();
             return true;
         }

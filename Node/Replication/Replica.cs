@@ -219,7 +219,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             var committer = new BatchCommitter(Databases, Scheduler, transactions, Applied, answers, instruments, time);
 
             // Entries and copies, on every node
-            var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Health, instruments, runtime);
+            var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Health, instruments, runtime, logger);
             var divergent = new DivergentEntries(Id, Databases, Scheduler, entries, Pending, Applied, replayed, Health, this, time);
             var remover = new BadFileRemover(folder, Databases, Log, Scheduler, transactions, Health, this, replacement, time);
             var lanes = new LaneRestart(Databases, Log, Scheduler, Pending, Position, Applied, replayed);

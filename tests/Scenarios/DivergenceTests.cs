@@ -33,6 +33,34 @@ public sealed class DivergenceTests
         (await RowsAsync(cluster, bad, "SELECT k FROM w WHERE token = 'x1'")).Should().Equal("101");
     }
 
+    /// <summary>FTS5's diagnostic query stands for any result that depends on the connection: it counts the pages that were read.</summary>
+    [ScenarioTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Followers_commit_the_result_of_a_new_connection(bool isLeaderNew)
+    {
+        const string Count = "SELECT f FROM f('*reads')";
+        const string Search = "INSERT INTO o SELECT a FROM f('milk') WHERE a = ''";
+        await using var cluster = await StartWithRowsAsync();
+        foreach (
+            var sql in (string[])["CREATE TABLE o(x)", "CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f VALUES ('milk')", Search]
+        )
+        {
+            (await WriteAsync(cluster, 0, sql)).Should().BeOfType<WriteResult.Done>();
+        }
+
+        var expected = await RowsAsync(cluster, 0, Count);
+        var failing = isLeaderNew ? "CREATE TABLE o(x)" : "INSERT INTO o SELECT json(a) FROM f('milk')";
+        (await WriteAsync(cluster, 0, failing)).Should().BeOfType<WriteResult.NotDone>();
+
+        (await WriteAsync(cluster, 1, $"INSERT INTO o {Count}")).Should().BeOfType<WriteResult.Done>();
+
+        await (isLeaderNew ? cluster.SettleAsync() : WaitUntilHealedAsync(cluster, 0));
+        (await RowsAsync(cluster, 1, "SELECT x FROM o")).Should().Equal(expected);
+        (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
+        Untouched(cluster, isLeaderNew ? [0, 1, 2] : [1, 2]);
+    }
+
     [Scenario]
     public async Task A_diverging_leader_is_repaired()
     {

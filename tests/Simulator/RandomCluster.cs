@@ -11,8 +11,8 @@ namespace DistDb.Tests.Simulator;
 /// <summary>The cluster of a <see cref="Simulation"/>: how its nodes are started, and how clients reach them.</summary>
 internal sealed class RandomCluster : SimulatedCluster
 {
-    /// <summary>All files are bad, one file is bad, an entry has another effect than on its leader, and a copy is damaged.</summary>
-    private static readonly int[] _badFileEvents = [424, 428, 430, 446];
+    /// <summary>The events for bad files, damaged copies, and entries with another effect than on their leader.</summary>
+    private static readonly int[] _badFileEvents = [424, 428, 430, 446, 447];
 
     /// <summary>A node has seen the change to the current protocol.</summary>
     private const int ProtocolEvent = 465;

@@ -361,6 +361,13 @@ internal sealed class DatabaseWriter : IDisposable
         return _connection.WasRefused ? throw _connection.StorageFailed(SqliteErrors.Full) : outcome;
     }
 
+    /// <summary>
+    /// Before an entry's first write, discards the schema, statements and virtual tables in memory. If an effect depends on them in an
+    /// unknown way, the vote about the entry, its commit and a later restore then still have the same one.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void ResetConnection() => _schema.Forget();
+
     /// <inheritdoc cref="WriteRoom.Flush"/>
     internal void PrepareCommit() => _room.Flush();
 

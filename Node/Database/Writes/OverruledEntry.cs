@@ -33,6 +33,7 @@ internal sealed class OverruledEntry(WriteBatch batch, IEnumerable<int> ordinals
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public bool TryCommit(DatabaseWriter writer, Func<int, WriteOutcome> apply, Action commit)
     {
+        writer.ResetConnection();
         foreach (var i in _remaining)
         {
             _outcomes[i] = apply(i);

@@ -184,14 +184,8 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         IsChangedByEntry = HasWrittenVirtualTables = false;
     }
 
-    public void Dispose()
-    {
-        _findIntruder.Dispose();
-        _flush.Dispose();
-        _endFlush.Dispose();
-    }
-
-    private void Forget()
+    /// <summary>Discards SQLite's copy of the schema and all that depends on it. Virtual tables must have no cached data.</summary>
+    public void Forget()
     {
         ClearCaches();
         connection.ForgetSchema();
@@ -200,6 +194,13 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
             // The tables are closed now. After an error, an extension may have left a statement running, which prevents savepoints.
             connection.ResetStatements();
         }
+    }
+
+    public void Dispose()
+    {
+        _findIntruder.Dispose();
+        _flush.Dispose();
+        _endFlush.Dispose();
     }
 
     /// <summary>

@@ -175,7 +175,7 @@ internal sealed partial class DivergenceHandler(
         EventId = 443,
         Level = LogLevel.Warning,
         Message = "No result of entry {Index} can get a majority, so the one that the leader recorded wins. The nodes with other "
-            + "results move their files to quarantine."
+            + "results move their files to quarantine. Make a new backup: the archive may not lead to this result."
     )]
     public partial void LogUpheld(LogIndex index);
 

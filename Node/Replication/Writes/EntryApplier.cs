@@ -14,7 +14,7 @@ namespace DistDb.Node.Replication.Writes;
 /// Applies entries of the log to their lane, on every node: with the effect that the leader recorded. Consecutive entries of a database
 /// share a SQLite commit if they can. All workers use it at once.
 /// </summary>
-internal sealed class EntryApplier(
+internal sealed partial class EntryApplier(
     DatabaseSet databases,
     RaftStorage log,
     WriteScheduler scheduler,
@@ -23,7 +23,8 @@ internal sealed class EntryApplier(
     AppliedState applied,
     HealthMonitor health,
     NodeInstruments instruments,
-    NodeRuntime runtime
+    NodeRuntime runtime,
+    ILogger logger
 )
 {
     /// <summary>No further entry joins a commit after this time, because readers see none of its entries before it.</summary>
@@ -69,7 +70,22 @@ internal sealed class EntryApplier(
     /// <see cref="DivergentEntries.OnMismatch"/>.</exception>
     public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
     {
-        var (run, started) = (new Run(entries[0].Scope, worker.Interruption), runtime.Time.GetTimestamp());
+        try
+        {
+            Replay(worker, entries, resetsConnection: false);
+        }
+        catch (ReplayMismatchException e) when (e.Entry == entries[0].Index.Value)
+        {
+            // This node must vote for a result that it can repeat. Otherwise it could win the vote, and then commit another one.
+            LogRepeating(e.Message);
+            Replay(worker, [entries[0]], resetsConnection: true);
+        }
+    }
+
+    private void Replay(Worker worker, IReadOnlyList<LaneEntry> entries, bool resetsConnection)
+    {
+        var run = new Run(entries[0].Scope, worker.Interruption) { ResetsConnection = resetsConnection };
+        var started = runtime.Time.GetTimestamp();
 
         // The entry that begins the last series of consecutive ones. If it overtakes those of other lanes, the whole commit does.
         var (count, lastSeries) = (0, entries[0].Index);
@@ -112,7 +128,7 @@ internal sealed class EntryApplier(
             if (count > 1)
             {
                 // The first entries may fit alone, and others may wait for them.
-                Replay(worker, [.. entries.Take(count / 2)]);
+                Replay(worker, [.. entries.Take(count / 2)], resetsConnection);
             }
             else if (scope.IsOverLimit)
             {
@@ -300,6 +316,11 @@ internal sealed class EntryApplier(
 
     private void ReplayWrites(Run run, EntryTransaction transaction, IReadOnlyList<LoggedWrite> writes)
     {
+        if (run.ResetsConnection)
+        {
+            transaction.Writer.ResetConnection();
+        }
+
         run.IsPlain = true;
         for (var i = 0; i < writes.Count; i++)
         {
@@ -314,12 +335,18 @@ internal sealed class EntryApplier(
         }
     }
 
+    [LoggerMessage(EventId = 447, Level = LogLevel.Warning, Message = "{Reason} This node resets its connection, and executes it again.")]
+    private partial void LogRepeating(string reason);
+
     /// <summary>The entries that a step has executed so far.</summary>
     private sealed class Run(EntryScope scope, CancellationToken interruption)
     {
         public EntryScope Scope { get; } = scope;
 
         public CancellationToken Interruption { get; } = interruption;
+
+        /// <summary>Whether its only entry begins with <see cref="DatabaseWriter.ResetConnection"/>.</summary>
+        public bool ResetsConnection { get; init; }
 
         /// <summary>Null while the file had all of them.</summary>
         public EntryTransaction? Transaction { get; set; }
