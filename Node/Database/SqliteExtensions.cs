@@ -84,7 +84,7 @@ internal sealed class SqliteExtensions
     {
         foreach (var file in _files)
         {
-            var code = sqlite == SqliteLibrary.Bundled.Api ? ExtensionLoader.Load(database, file) : sqlite.LoadExtension(database, file);
+            var code = ExtensionLoader.Load(sqlite, database, file);
             if (code != Sqlite3.Ok)
             {
                 throw new StorageFailedException($"SQLite can no longer load the extension {file}. Restore the file.", code);

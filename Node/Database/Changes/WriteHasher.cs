@@ -1,7 +1,5 @@
 using System.IO.Hashing;
 using System.Numerics;
-using System.Text;
-using DistDb.Data.Core;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 
@@ -22,8 +20,6 @@ internal sealed unsafe class WriteHasher(Connection connection)
     /// <summary>SQLITE_RANGE, which the hook returns for a column that is not stored.</summary>
     private const int NotStored = 25;
 
-    // Rows that were changed in place with sqlite3_blob_write, as sqlite-vec stores vectors. The hook does not show their new values.
-    private readonly HashSet<(string Table, long Rowid)> _patchedRows = [];
     private ulong _sequence;
     private ulong _sum;
 
@@ -41,7 +37,7 @@ internal sealed unsafe class WriteHasher(Connection connection)
     {
         if (connection.Sqlite.sqlite3_preupdate_blobwrite(connection.Handle) >= 0)
         {
-            _patchedRows.Add((Encoding.UTF8.GetString(table), oldRowid));
+            _sum += Combine(Combine(XxHash3.HashToUInt64(table), (ulong)oldRowid), ExtensionLoader.BlobWriteHash);
             return Sqlite3.Ok;
         }
 
@@ -59,19 +55,7 @@ internal sealed unsafe class WriteHasher(Connection connection)
     public void AddSchema(Func<string, bool> isUserTable) => _sum += SumSchema(isUserTable);
 
     /// <summary>Returns the hash; 0 if nothing was changed. The virtual tables must have written their cached data.</summary>
-    /// <exception cref="StorageFailedException">A row cannot be read.</exception>
-    public ulong Finish()
-    {
-        foreach (var (table, rowid) in _patchedRows)
-        {
-            // The same write may have dropped or renamed the table since.
-            _sum += HasTable(table)
-                ? SumRows(FormattableString.Invariant($"SELECT _rowid_, * FROM main.{SqlName.Quote(table)} WHERE _rowid_ = {rowid}"))
-                : 0;
-        }
-
-        return Combine(_sequence, _sum);
-    }
+    public ulong Finish() => Combine(_sequence, _sum);
 
     private static ulong Combine(ulong hash, ulong next) => (BitOperations.RotateLeft(hash, 29) ^ next) * Multiplier;
 
@@ -103,11 +87,11 @@ internal sealed unsafe class WriteHasher(Connection connection)
         SumRows("SELECT name, type = 'table' AND rootpage <> 0, rtrim(sql, ';') FROM main.sqlite_master WHERE sql IS NOT NULL", row =>
             row.Integer(1) == 1 ? isUserTable(row.Text(0)) : !ChangedTable.IsInternal(row.Text(0))
         )
-        + (HasTable("sqlite_stat1") ? SumRows($"SELECT tbl, idx, stat FROM main.sqlite_stat1 WHERE {SchemaListing.IsOfUser("tbl")}") : 0)
+        + (HasStatistics() ? SumRows($"SELECT tbl, idx, stat FROM main.sqlite_stat1 WHERE {SchemaListing.IsOfUser("tbl")}") : 0)
         + Combine(SumRows("PRAGMA main.user_version"), SumRows("PRAGMA main.application_id"));
 
-    private bool HasTable(string name) =>
-        connection.ReadTexts("SELECT name FROM main.sqlite_master WHERE type = 'table' AND name = ?1", name).Count > 0;
+    private bool HasStatistics() =>
+        connection.ReadTexts("SELECT name FROM main.sqlite_master WHERE type = 'table' AND name = 'sqlite_stat1'").Count > 0;
 
     private ulong SumRows(string sql, Func<InternalStatement, bool>? isIncluded = null)
     {

@@ -1,11 +1,13 @@
 using System.Collections.Concurrent;
+using System.IO.Hashing;
 using System.Runtime.InteropServices;
 
 namespace DistDb.Node.Database.Native;
 
 /// <summary>
-/// Loads extensions into the bundled SQLite, and gives them allocation functions that <see cref="StatementLimits"/> never refuses. Unlike
-/// SQLite, extensions do not always survive a failed allocation. Their memory still counts, so the statement fails soon afterwards.
+/// Loads extensions, and replaces some of the functions that SQLite gives them. In the bundled SQLite, they get allocation functions that
+/// <see cref="StatementLimits"/> never refuses. Unlike SQLite, extensions do not always survive a failed allocation. Their memory still
+/// counts, so the statement fails soon afterwards.
 /// </summary>
 internal static unsafe class ExtensionLoader
 {
@@ -15,21 +17,32 @@ internal static unsafe class ExtensionLoader
     private const int LoadedPermanently = 256;
 
     private static readonly ConcurrentDictionary<string, nint> _entryPoints = [];
-    private static readonly Lazy<nint> _functions = new(CopyFunctions);
+
+    // For each library. The delegate is kept, because the table points to it.
+    private static readonly ConcurrentDictionary<Sqlite3, Lazy<(nint Table, BlobWrite Write)>> _functions = [];
+
+    [ThreadStatic]
     private static nint* _original;
 
-    private static Sqlite3 Sqlite => SqliteLibrary.Bundled.Api;
+    private delegate int BlobWrite(nint blob, byte* bytes, int count, int offset);
+
+    /// <summary>
+    /// While an extension calls <c>sqlite3_blob_write</c> on this thread, a hash of the bytes and their offset; otherwise 0. SQLite's hook
+    /// does not show them, and reading the row afterwards would take milliseconds: sqlite-vec keeps 1,024 vectors in one.
+    /// </summary>
+    [field: ThreadStatic]
+    public static ulong BlobWriteHash { get; private set; }
 
     /// <summary>Loads an extension into a connection. Its library stays in the process.</summary>
-    /// <param name="database">A connection of the bundled SQLite.</param>
+    /// <param name="database">A connection of that SQLite.</param>
     /// <param name="file">A file that SQLite itself can load.</param>
     /// <returns>SQLite's result code.</returns>
-    public static int Load(nint database, string file)
+    public static int Load(Sqlite3 sqlite, nint database, string file)
     {
         var initialize = (delegate* unmanaged<nint, nint*, nint, int>)_entryPoints.GetOrAdd(file, FindEntryPoint);
         nint error = 0;
-        var code = initialize(database, &error, _functions.Value);
-        Sqlite.sqlite3_free(error);
+        var code = initialize(database, &error, _functions.GetOrAdd(sqlite, static key => new(() => CopyFunctions(key))).Value.Table);
+        sqlite.sqlite3_free(error);
         return code == LoadedPermanently ? Sqlite3.Ok : code;
     }
 
@@ -46,23 +59,36 @@ internal static unsafe class ExtensionLoader
             : NativeLibrary.GetExport(library, $"sqlite3_{string.Concat(name.Where(char.IsAsciiLetterOrDigit))}_init");
     }
 
-    private static nint CopyFunctions()
+    private static (nint Table, BlobWrite Write) CopyFunctions(Sqlite3 sqlite)
     {
         // SQLite shows its functions only to an extension.
-        _ = Sqlite.sqlite3_auto_extension(&Receive);
-        _ = Sqlite.Open(":memory:", out var database, Sqlite3.OpenReadWrite);
-        _ = Sqlite.sqlite3_close_v2(database);
-        _ = Sqlite.sqlite3_cancel_auto_extension(&Receive);
+        _ = sqlite.sqlite3_auto_extension(&Receive);
+        _ = sqlite.Open(":memory:", out var database, Sqlite3.OpenReadWrite);
+        _ = sqlite.sqlite3_close_v2(database);
+        _ = sqlite.sqlite3_cancel_auto_extension(&Receive);
 
         var copy = (nint*)NativeMemory.Alloc(FunctionCountMax, (nuint)sizeof(nint));
         new Span<nint>(_original, FunctionCountMax).CopyTo(new(copy, FunctionCountMax));
 
         // The positions in sqlite3ext.h, which never change.
-        copy[68] = (nint)(delegate* unmanaged<int, nint>)&Allocate;
-        copy[76] = (nint)(delegate* unmanaged<nint, int, nint>)&Reallocate;
-        copy[197] = (nint)(delegate* unmanaged<ulong, nint>)&Allocate64;
-        copy[199] = (nint)(delegate* unmanaged<nint, ulong, nint>)&Reallocate64;
-        return (nint)copy;
+        var writeBlob = copy[125];
+        BlobWrite write = (blob, bytes, count, offset) =>
+        {
+            BlobWriteHash = XxHash3.HashToUInt64(new(bytes, Math.Max(0, count)), offset);
+            var code = ((delegate* unmanaged<nint, byte*, int, int, int>)writeBlob)(blob, bytes, count, offset);
+            BlobWriteHash = 0;
+            return code;
+        };
+        copy[125] = Marshal.GetFunctionPointerForDelegate(write);
+        if (sqlite == SqliteLibrary.Bundled.Api)
+        {
+            copy[68] = (nint)(delegate* unmanaged<int, nint>)&Allocate;
+            copy[76] = (nint)(delegate* unmanaged<nint, int, nint>)&Reallocate;
+            copy[197] = (nint)(delegate* unmanaged<ulong, nint>)&Allocate64;
+            copy[199] = (nint)(delegate* unmanaged<nint, ulong, nint>)&Reallocate64;
+        }
+
+        return ((nint)copy, write);
     }
 
     [UnmanagedCallersOnly]
@@ -88,7 +114,7 @@ internal static unsafe class ExtensionLoader
     {
         var limits = StatementLimits.Current;
         limits?.GrantsAll = true;
-        var granted = Sqlite.sqlite3_realloc64(block, bytes);
+        var granted = SqliteLibrary.Bundled.Api.sqlite3_realloc64(block, bytes);
         limits?.GrantsAll = false;
         return granted;
     }

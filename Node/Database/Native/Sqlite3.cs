@@ -128,8 +128,8 @@ public const int Deny = 1;
     public readonly delegate* unmanaged<nint, PreupdateCallback, nint, nint> sqlite3_preupdate_hook =
         (delegate* unmanaged<nint, PreupdateCallback, nint, nint>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_preupdate_count = (delegate* unmanaged<nint, int>)Export(library);
-public readonly delegate* unmanaged<nint, int> sqlite3_preupdate_blobwrite = (delegate* unmanaged<nint, int>)Export(library);
-public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_old =
+    public readonly delegate* unmanaged<nint, int> sqlite3_preupdate_blobwrite = (delegate* unmanaged<nint, int>)Export(library);
+    public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_old =
         (delegate* unmanaged<nint, int, nint*, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, nint*, int> sqlite3_preupdate_new =
         (delegate* unmanaged<nint, int, nint*, int>)Export(library);
