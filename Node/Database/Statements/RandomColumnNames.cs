@@ -1,12 +1,13 @@
 using System.Globalization;
 using DistDb.Data.Core;
+using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Replaces the random column names of <c>CREATE TABLE ... AS SELECT</c>. SQLite calls columns with equal names <c>id</c>, <c>id:1</c> to
-/// <c>id:4</c>, and gives further ones a random number. Its generator serves all threads of the process, so it cannot be seeded for one
-/// statement. Here the numbers continue with 5.
+/// Replaces random column names before they are stored. In a subquery, a view or <c>CREATE TABLE ... AS</c>, SQLite calls columns with equal
+/// names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads of the process, so
+/// it cannot be seeded for one statement. Here the numbers continue with 5.
 /// </summary>
 internal static class RandomColumnNames
 {
@@ -24,11 +25,9 @@ internal static class RandomColumnNames
     public static bool Replace(Connection connection, string table, bool isTemporary, string sql)
     {
         var columns = connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1)", table);
-        var names = columns.ToHashSet(StringComparer.OrdinalIgnoreCase);
-        var random = columns.FindAll(IsRandom);
-        foreach (var column in random)
+        var random = columns.Zip(Renumber(connection, columns, table, [sql])).Where(names => names.First != names.Second).ToList();
+        foreach (var (column, name) in random)
         {
-            var name = Enumerable.Range(RegularNumberMax + 1, columns.Count).Select(number => WithNumber(column, number)).First(names.Add);
             connection.EditSchema(
                 $"UPDATE {(isTemporary ? "temp" : "main")}.sqlite_master SET sql = replace(sql, ?2, ?3) WHERE type = 'table' AND name = ?1",
                 update => update.Bind(1, table).Bind(2, SqlName.Quote(column)).Bind(3, SqlName.Quote(name))
@@ -36,14 +35,31 @@ internal static class RandomColumnNames
         }
 
         return random.Count > 0;
+    }
 
-        // A name that a client has chosen, such as "port:80", is in this statement or in the definition of its source.
+    /// <summary>Renames such columns in a result that all replicas store for an idempotency key.</summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public static StatementResult Replace(Connection connection, StatementResult result, WriteCommand write) =>
+        result.Rows is { } rows && rows.Columns.Any(column => column.Contains(':'))
+            ? result with
+            {
+                Rows = rows with { Columns = Renumber(connection, rows.Columns, "", write.Statements.Select(s => s.Sql)) },
+            }
+            : result;
+
+    private static string[] Renumber(Connection connection, IReadOnlyList<string> columns, string table, IEnumerable<string> statements)
+    {
+        var names = columns.ToHashSet(StringComparer.OrdinalIgnoreCase);
+        var numbers = Enumerable.Range(RegularNumberMax + 1, 2 * columns.Count);
+        return [.. columns.Select(column => IsRandom(column) ? numbers.Select(n => WithNumber(column, n)).First(names.Add) : column)];
+
+        // A name that a client has chosen, such as "port:80", is in its statements or in the definition of its source.
         bool IsRandom(string column) =>
             column.LastIndexOf(':') is >= 0 and var colon
             && uint.TryParse(column.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
             && number > RegularNumberMax
             && names.Contains(WithNumber(column, RegularNumberMax))
-            && !sql.Contains(column[colon..], StringComparison.Ordinal)
+            && !statements.Any(sql => sql.Contains(column[colon..], StringComparison.Ordinal))
             && connection.ReadTexts(FindInOtherDefinitions, table, column[colon..]).Count == 0;
     }
 

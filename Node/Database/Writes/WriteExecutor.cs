@@ -149,6 +149,11 @@ internal sealed class WriteExecutor(
             return null;
         }
 
+        for (var i = 0; i < results.Length; i++)
+        {
+            results[i] = RandomColumnNames.Replace(connection, results[i], command);
+        }
+
         var bytes = ResultCodec.Encode(results).Span;
         if (bytes.Length > bytesMax)
         {

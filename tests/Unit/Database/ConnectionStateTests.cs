@@ -71,6 +71,16 @@ public sealed class ConnectionStateTests : IDisposable
     }
 
     [Fact]
+    public void Stored_result_has_no_random_column_names()
+    {
+        _database.Do("CREATE TABLE a AS SELECT 1 AS id");
+        var write = _database.Transaction(TestDatabase.Sql($"SELECT * FROM ({SevenIds})")) with { IdempotencyKey = "k" };
+
+        _database.Execute(write).Should().BeOfType<WriteOutcome.Succeeded>().Which.Results[0].Rows!.Columns.Should().EndWith("id:6");
+        _database.Execute(write).Should().BeOfType<WriteOutcome.Duplicate>().Which.Results[0].Rows!.Columns.Should().EndWith("id:6");
+    }
+
+    [Fact]
     public void Chosen_names_with_numbers_are_kept()
     {
         _database.Do("CREATE TABLE a([port:4], [port:80])", "CREATE TABLE IF NOT EXISTS a(x)", "CREATE TABLE b AS SELECT * FROM a");
