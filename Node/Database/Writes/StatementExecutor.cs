@@ -138,6 +138,12 @@ internal sealed class StatementExecutor(
         }
 
         var kind = prepared.Kind;
+
+        // The first ANALYZE is summarized as the creation of its table. Nodes of 0.4 neither sort nor publish the statistics.
+        var isAnalyze =
+            kind == StatementKind.Schema
+            && connection.Authorizer.Protocol >= ProtocolVersion.RowHashes
+            && prepared.Summary is { Operation: "ANALYZE" } or { Table: "sqlite_stat1" };
         var inserted = kind == StatementKind.RowWrite && prepared.Summary.Operation == "INSERT" ? prepared.Summary.Table : null;
         connection.WatchedRow = inserted is not null && statement.ExpectedKeys?.Rowid is { } told ? new(inserted, told) : null;
         long schemaVersion;
@@ -183,7 +189,7 @@ internal sealed class StatementExecutor(
             if (kind.ChangesSchema())
             {
                 connection.HasUsedTemporaryTables |= kind == StatementKind.TemporarySchema;
-                schema.OnChanging(isAnalyze: prepared.Summary.Operation == "ANALYZE");
+                schema.OnChanging(isAnalyze);
                 changes.OnSchemaChanging();
             }
 
@@ -230,6 +236,11 @@ internal sealed class StatementExecutor(
         if (!kind.ChangesSchema())
         {
             return null;
+        }
+
+        if (isAnalyze && SortStatistics() is { } unsorted)
+        {
+            return unsorted;
         }
 
         var hasChanged = schemaVersion != schema.ReadVersion(kind);
@@ -422,6 +433,16 @@ internal sealed class StatementExecutor(
             ),
             _ => null,
         };
+
+    /// <summary>
+    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would get another order in
+    /// a restore, whose file has created these tables last.
+    /// </summary>
+    private Failure? SortStatistics() =>
+        connection.RunForClient("INSERT INTO main.sqlite_stat1 SELECT * FROM main.sqlite_stat1 ORDER BY tbl, rowid")
+        ?? connection.RunForClient(
+            "DELETE FROM main.sqlite_stat1 WHERE rowid <= (SELECT max(rowid) - count(*) / 2 FROM main.sqlite_stat1)"
+        );
 
     /// <summary>Makes a new table the same on all replicas.</summary>
     /// <returns>Why it is rejected, or null.</returns>

@@ -107,7 +107,8 @@ internal sealed class RandomSql(Random random)
             _ => Any(
                 "SELECT rootpage, name FROM sqlite_master LIMIT 3",
                 $"SELECT cid, name FROM pragma_table_info('{Source}')",
-                "SELECT last_insert_rowid(), changes()"
+                "SELECT last_insert_rowid(), changes()",
+                "SELECT tbl, rowid FROM sqlite_stat1 LIMIT 9"
             ),
         };
     }

@@ -81,6 +81,18 @@ public sealed class ConnectionStateTests : IDisposable
     }
 
     [Fact]
+    public void Statistics_are_stored_in_the_order_of_their_tables()
+    {
+        _database.Do([.. "cadb".Select(name => $"CREATE TABLE {name} AS SELECT 1")]);
+
+        foreach (var analyze in (string[])["ANALYZE", "ANALYZE b", "ANALYZE"])
+        {
+            _database.Do(analyze);
+            _database.Value("SELECT group_concat(tbl) FROM sqlite_stat1").Text.Should().Be("a,b,c,d");
+        }
+    }
+
+    [Fact]
     public void Chosen_names_with_numbers_are_kept()
     {
         _database.Do("CREATE TABLE a([port:4], [port:80])", "CREATE TABLE IF NOT EXISTS a(x)", "CREATE TABLE b AS SELECT * FROM a");
