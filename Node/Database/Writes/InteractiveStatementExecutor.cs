@@ -71,7 +71,7 @@ internal sealed class InteractiveStatementExecutor(
         {
             if (TransactionSettings.IsChange(pragma))
             {
-                return statements.ChangeSetting(pragma);
+                return statements.ChangeSetting(pragma, statement.Sql);
             }
 
             if (pragma.Argument is null || PragmaRules.UseOf(pragma.Name) != PragmaUse.Stored)

@@ -57,6 +57,9 @@ internal sealed class StatementExecutor(
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
 
+    /// <summary>Whether this is the leader, which alone has limits, and the cluster still uses the protocol of 0.4.</summary>
+    private bool MayHaveOlderFollowers => connection.Limit.IsBounded && connection.Authorizer.Protocol < ProtocolVersion.RowHashes;
+
     /// <summary>Begins the statements of a write.</summary>
     /// <param name="withoutForeignKeys">Whether they are executed without enforcing foreign keys.</param>
     public void Begin(bool withoutForeignKeys)
@@ -125,11 +128,17 @@ internal sealed class StatementExecutor(
     {
         result = null!;
         connection.Counters.Values = statement.Counters ?? connection.Counters.Values;
-        if (Pragma.Parse(statement.Sql) is { } pragma && TransactionSettings.IsChange(pragma))
+        var pragma = Pragma.Parse(statement.Sql);
+        if (pragma is not null && FindRefusalOfOlderNodes(pragma, statement.Sql) is { } tooNew)
+        {
+            return tooNew;
+        }
+
+        if (pragma is not null && TransactionSettings.IsChange(pragma))
         {
             _summaries.Add(StatementSummary.Select);
             result = new(0, connection.LastInsertId, null);
-            return isTransaction ? ChangeSetting(pragma) : PragmaRules.SettingOutsideTransaction(pragma);
+            return isTransaction ? settings.Change(pragma) : PragmaRules.SettingOutsideTransaction(pragma);
         }
 
         if (!cache.TryGet(statement.Sql, out var prepared, out var failure))
@@ -293,7 +302,7 @@ internal sealed class StatementExecutor(
 
     /// <summary>Changes a setting for the rest of the transaction.</summary>
     /// <returns>Why it is rejected, or null.</returns>
-    public Failure? ChangeSetting(Pragma pragma) => settings.Change(pragma);
+    public Failure? ChangeSetting(Pragma pragma, string sql) => FindRefusalOfOlderNodes(pragma, sql) ?? settings.Change(pragma);
 
     /// <summary>Executes a read that is not logged, so that it may also describe the schema and the connection.</summary>
     public Failure? ReadUnlogged(Statement statement, out StatementResult? result)
@@ -444,6 +453,15 @@ internal sealed class StatementExecutor(
             "DELETE FROM main.sqlite_stat1 WHERE rowid <= (SELECT max(rowid) - count(*) / 2 FROM main.sqlite_stat1)"
         );
 
+    /// <summary>Nodes of 0.4 may refuse these, and would then outvote the leader that has acknowledged the write.</summary>
+    private Failure? FindRefusalOfOlderNodes(Pragma pragma, string sql) =>
+        !MayHaveOlderFollowers ? null
+        : sql.TrimStart().StartsWith('\ufeff') || new SqlTokens(sql).TakeSymbol(';')
+            ? ProtocolVersion.RefusalBeforeUpgrade("A PRAGMA after a semicolon or a byte order mark")
+        : pragma is { Name: "table_info" or "table_xinfo", Argument: { } table } && schema.VirtualTables.ReadsPageSize(table)
+            ? ProtocolVersion.RefusalBeforeUpgrade("A write that describes a table of FTS3 or FTS4")
+        : null;
+
     /// <summary>Makes a new table the same on all replicas.</summary>
     /// <returns>Why it is rejected, or null.</returns>
     private Failure? CompleteTable(string table, StatementKind kind, string sql)
@@ -455,7 +473,7 @@ internal sealed class StatementExecutor(
         }
 
         // Nodes of 0.4 would keep the random names, and stop at such a key.
-        return !connection.Limit.IsBounded || connection.Authorizer.Protocol >= ProtocolVersion.RowHashes ? null
+        return !MayHaveOlderFollowers ? null
             : isRenamed ? ProtocolVersion.RefusalBeforeUpgrade("A table from a query with more than five columns of the same name")
             : connection.ReadTexts(FindRepeatedKey, table).Count > 0
                 ? ProtocolVersion.RefusalBeforeUpgrade("A primary key that repeats a column")

@@ -1,4 +1,3 @@
-using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 
@@ -57,11 +56,6 @@ internal sealed class WriteExecutor(
             return new WriteOutcome.Failed(
                 new(FailureCode.BadRequest, "Several statements must be sent as a \"transaction\", which executes all or none of them.")
             );
-        }
-
-        if (entry.Protocol < ProtocolVersion.RowHashes && command.Statements.Any(IsPragmaAfterEmptyStatement))
-        {
-            return new WriteOutcome.Failed(ProtocolVersion.RefusalBeforeUpgrade("A PRAGMA after a semicolon or a byte order mark"));
         }
 
         if (FindRequest(entry, command) is { } known)
@@ -129,11 +123,6 @@ internal sealed class WriteExecutor(
     /// <summary>The stored result for a write's idempotency key; null if it has none, or a new one.</summary>
     private WriteOutcome? FindRequest(EntryContext entry, WriteCommand command) =>
         command.IdempotencyKey is null ? null : _requests.Find(command, entry);
-
-    /// <summary>Nodes of 0.4 do not recognize it, so they would refuse a setting that this node accepts.</summary>
-    private static bool IsPragmaAfterEmptyStatement(Statement statement) =>
-        Pragma.Parse(statement.Sql) is not null
-        && (statement.Sql.TrimStart().StartsWith('\ufeff') || new SqlTokens(statement.Sql).TakeSymbol(';'));
 
     private static Failure? CheckRemembered(WriteCommand command, IReadOnlyList<StatementResult> results, WriteRights rights) =>
         RowCollector.BytesOf(results) is var size && size > rights.ResultBytesMax

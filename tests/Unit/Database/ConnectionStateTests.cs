@@ -217,9 +217,10 @@ public sealed class ConnectionStateTests : IDisposable
     [InlineData($"CREATE TABLE report AS {SevenIds}")]
     [InlineData("CREATE TABLE t(a, b, PRIMARY KEY (a, a, b))")]
     [InlineData(";PRAGMA defer_foreign_keys = ON")]
+    [InlineData("PRAGMA table_info(F)")]
     public void What_older_followers_cannot_repeat_waits_for_the_upgrade(string sql)
     {
-        _database.Do("CREATE TABLE a(id)");
+        _database.Do("CREATE TABLE a(id)", "CREATE VIRTUAL TABLE f USING fts4(a)");
         var command = _database.Transaction(TestDatabase.Sql(sql), TestDatabase.Sql("DELETE FROM a"));
 
         _database
