@@ -228,7 +228,8 @@ internal static class PragmaRules
                     : use == PragmaUse.Transaction ? SettingOutsideTransaction(pragma)
                     : new(
                         FailureCode.Forbidden,
-                        $"PRAGMA {pragma.Name} cannot be set to {pragma.Argument}: it is the same for all clients "
+                        $"PRAGMA {pragma.Name} cannot be set to {(pragma.Argument is "" ? "''" : pragma.Argument)}: "
+                            + "it is the same for all clients "
                             + $"of a database, and {value} is "
                             + "in effect. Nothing was changed; remove the statement."
                     );

@@ -757,7 +757,8 @@ internal sealed class DatabaseWriter : IDisposable
             WriteOutcome.Succeeded { Effect: var effect } when effect with { Hash = write.Effect.Hash } != write.Effect =>
                 $"the leader changed {write.Effect.RowsAffected} rows with last id {write.Effect.LastInsertId}, "
                     + $"this node {effect.RowsAffected} rows with last id {effect.LastInsertId}",
-            WriteOutcome.Failed { Failure: var failure } => $"it succeeded on the leader but failed on this node: {failure.Detail}",
+            WriteOutcome.Failed { Failure: var failure } =>
+                $"it succeeded on the leader but failed on this node: {failure.Detail.TrimEnd('.')}",
             _ => "it wrote other rows or definitions than on the leader",
         };
 
