@@ -98,7 +98,6 @@ internal sealed unsafe class Connection : IDisposable
             }
 
             VirtualTableModules.RemoveOthers(Sqlite, _handle);
-            Configure(SqliteConfig.LoadExtension, 1);
             extensions.AddTo(Sqlite, _handle);
             Configure(SqliteConfig.LoadExtension, 0);
             if (forWrites)

@@ -43,7 +43,6 @@ internal static class PlainSqlite
 
             // Indexes and generated columns may call these functions, so even an integrity check needs them.
             var handle = connection.Handle!.DangerousGetHandle();
-            Configure(connection, SqliteConfig.LoadExtension, 1);
             extensions?.AddTo(SqliteLibrary.Bundled.Api, handle);
             Configure(connection, SqliteConfig.LoadExtension, 0);
             SoundexFunction.Register(SqliteLibrary.Bundled, handle);

@@ -21,8 +21,8 @@ internal sealed unsafe class Sqlite3(nint library)
     public const int Row = 100;
     public const int Done = 101;
 
-/// <summary>The result with which an authorizer rejects a statement.</summary>
-public const int Deny = 1;
+    /// <summary>The result with which an authorizer rejects a statement.</summary>
+    public const int Deny = 1;
 
     public const int OpenReadOnly = 0x1;
     public const int OpenReadWrite = 0x2;
@@ -68,9 +68,6 @@ public const int Deny = 1;
     public readonly delegate* unmanaged<nint, int, int> sqlite3_busy_timeout = (delegate* unmanaged<nint, int, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, int, int> sqlite3_limit = (delegate* unmanaged<nint, int, int, int>)Export(library);
 
-    /// <summary>The last two arguments, the entry point and the error message, are optional.</summary>
-    public readonly delegate* unmanaged<nint, byte*, byte*, byte**, int> sqlite3_load_extension =
-        (delegate* unmanaged<nint, byte*, byte*, byte**, int>)Export(library);
     public readonly delegate* unmanaged<nint, byte*, int, void*, int> sqlite3_file_control =
         (delegate* unmanaged<nint, byte*, int, void*, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, int*, int*, int, int> sqlite3_db_status =
@@ -119,7 +116,8 @@ public const int Deny = 1;
     public readonly delegate* unmanaged<nint, void> sqlite3_free = (delegate* unmanaged<nint, void>)Export(library);
     public readonly delegate* unmanaged<nint, nint> sqlite3_user_data = (delegate* unmanaged<nint, nint>)Export(library);
     public readonly delegate* unmanaged<nint, long> sqlite3_value_int64 = (delegate* unmanaged<nint, long>)Export(library);
-    public readonly delegate* unmanaged[SuppressGCTransition]<nint, int> sqlite3_value_type = (delegate* unmanaged[SuppressGCTransition]<nint, int>)Export(library);
+    public readonly delegate* unmanaged[SuppressGCTransition]<nint, int> sqlite3_value_type =
+        (delegate* unmanaged[SuppressGCTransition]<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_value_numeric_type = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, double> sqlite3_value_double = (delegate* unmanaged<nint, double>)Export(library);
     public readonly delegate* unmanaged<nint, byte*> sqlite3_value_text = (delegate* unmanaged<nint, byte*>)Export(library);
@@ -274,15 +272,6 @@ public const int Deny = 1;
     /// <summary>sqlite3_db_config, for an option that takes an int and a pointer for its new value.</summary>
     public int ConfigureConnection(nint database, int option, int value, int* now) =>
         _dbConfig.CallWithTwoFixed(database, option, value, (nint)now);
-
-    /// <summary>Loads an extension into a connection; see <c>sqlite3_load_extension</c>.</summary>
-    public int LoadExtension(nint database, string path)
-    {
-        fixed (byte* text = Encoding.UTF8.GetBytes(path + "\0"))
-        {
-            return sqlite3_load_extension(database, text, null, null);
-        }
-    }
 
     /// <summary>Executes a statement up to its next row; see <c>sqlite3_step</c>.</summary>
     public int Step(nint statement)
