@@ -182,8 +182,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Read
                 when IsInWrite && Protocol >= ProtocolVersion.RowHashes && ReadsStoredSchema(first, schema, isIndirect):
                 return Refuse(
-                    "A write cannot read sqlite_master through a view, a trigger or IN: it would see internal tables, and have another result "
-                        + "in a restore. Nothing was changed; select FROM sqlite_master in the statement itself."
+                    "A write cannot read sqlite_master through a view, a trigger or IN: it would see internal tables, and have "
+                        + "another result in a restore. Nothing was changed; select FROM sqlite_master in the statement itself."
                 );
 
             case AuthorizerAction.Read:

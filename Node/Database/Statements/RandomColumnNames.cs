@@ -5,7 +5,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Replaces random column names before they are stored. In a subquery, a view or <c>CREATE TABLE ... AS</c>, SQLite calls columns with equal
+/// Replaces random column names before they are stored. In a subquery, view or <c>CREATE TABLE ... AS</c>, SQLite calls columns with equal
 /// names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads of the process, so
 /// it cannot be seeded for one statement. Here the numbers continue with 5.
 /// </summary>

@@ -444,8 +444,8 @@ internal sealed class StatementExecutor(
         };
 
     /// <summary>
-    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would get another order in
-    /// a restore, whose file has created these tables last.
+    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would get another order
+    /// in a restore, whose file has created these tables last.
     /// </summary>
     private Failure? SortStatistics() =>
         connection.RunForClient("INSERT INTO main.sqlite_stat1 SELECT * FROM main.sqlite_stat1 ORDER BY tbl, rowid")

@@ -89,7 +89,8 @@ internal sealed class RandomSql(Random random)
             < 11 => $"DELETE FROM {Target}{Any("", $" WHERE {Condition}", $" WHERE {Condition}")}",
             _ => Any(
                 $"INSERT INTO {table}({table}) VALUES ('{Any("rebuild", "optimize", "integrity-check", "merge=2,2", "automerge=2")}')",
-                $"INSERT INTO {table}({table}, rank) VALUES ({Any("'secure-delete', 1", "'pgsz', 64", "'merge', 4", "'rank', 'bm25(2.0)'")})"
+                $"INSERT INTO {table}({table}, rank) VALUES "
+                    + Any("('secure-delete', 1)", "('pgsz', 64)", "('merge', 4)", "('rank', 'bm25(2.0)')")
             ),
         };
     }

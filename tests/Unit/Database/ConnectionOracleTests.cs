@@ -8,8 +8,8 @@ namespace DistDb.Tests.Unit.Database;
 
 /// <summary>
 /// A statement that is not committed leaves no trace in its connection. The leader also gets refused, failed, interrupted, explained and
-/// rolled-back statements, and queries. A second writer is opened again before every entry, and must have the same content after it. A third
-/// one is restored from backups and has no change feed; it must get the leader's hashes too.
+/// rolled-back statements, and queries. A second writer is opened again before every entry, and must have the same content after it.
+/// A third one is restored from backups and has no change feed; it must get the leader's hashes too.
 /// </summary>
 public sealed class ConnectionOracleTests : IDisposable
 {

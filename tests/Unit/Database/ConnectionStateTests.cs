@@ -6,7 +6,7 @@ using DistDb.Tests.Support.Sql;
 namespace DistDb.Tests.Unit.Database;
 
 /// <summary>
-/// Statements whose result in SQLite 3.53.4 depends on the connection or the process. <see cref="ConnectionOracleTests"/> searches for more.
+/// Statements whose result in SQLite 3.53.4 depends on the connection or the process. <see cref="ConnectionOracleTests"/> finds more.
 /// </summary>
 public sealed class ConnectionStateTests : IDisposable
 {
