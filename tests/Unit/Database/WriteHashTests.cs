@@ -1,4 +1,7 @@
+using System.Runtime.CompilerServices;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support.Sql;
 
@@ -69,6 +72,25 @@ public sealed class WriteHashTests
 
         outcome.Should().BeOfType<WriteOutcome.Succeeded>().Which.Effect.Hash.Should().Be(hash);
     }
+
+    /// <summary>Passing through SQLite, it would end the process. If it were ignored, the hash would lack a row.</summary>
+    [Fact]
+    public void Exception_in_the_hook_is_thrown_after_the_statement()
+    {
+        using var database = Create(1, []);
+        OldKeyOf(CaptureOf(database.Writer)) = null;
+
+        database.Invoking(d => d.Execute("UPDATE source SET n = 2")).Should().Throw<NullReferenceException>();
+
+        database.Restart();
+        database.Value("SELECT n FROM source").Integer.Should().Be(1);
+    }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_changes")]
+    private static extern ref ChangeCapture CaptureOf(DatabaseWriter writer);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_oldKey")]
+    private static extern ref WireWriter? OldKeyOf(ChangeCapture capture);
 
     private static TestDatabase Create(int n, string[] setup)
     {
