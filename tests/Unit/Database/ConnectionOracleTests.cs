@@ -16,7 +16,10 @@ public sealed class ConnectionOracleTests : IDisposable
     private const int EntryCount = 60;
     private const int EntriesPerBackup = 20;
     private const long FeedBytes = 1 << 20;
-    private static readonly TimeSpan _limit = TimeSpan.FromHours(1);
+
+    /// <summary>Nearly all statements take milliseconds, but a few seeds of the large form generate one that takes minutes.</summary>
+    private static readonly TimeSpan _limit = TimeSpan.FromSeconds(20);
+
     private static readonly WriteRights _master = new(MayChangeSchema: true);
 
     private readonly TestDatabase _leader = new() { ChangesBytesMax = FeedBytes };

@@ -93,6 +93,29 @@ public sealed class ConnectionStateTests : IDisposable
     }
 
     [Fact]
+    public void Refused_read_does_not_make_the_last_rowid_unknown_at_the_commit()
+    {
+        _database.Do("CREATE TABLE t(a)", "CREATE TABLE unrelated(a)");
+        foreach (var sql in (string[])["PRAGMA short_column_names = 0", "INSERT INTO t VALUES (last_insert_rowid())"])
+        {
+            _database.Writer.Step(
+                _transaction,
+                TestDatabase.Sql(sql) with
+                {
+                    Counters = new(7, 0),
+                },
+                new(MayChangeSchema: false),
+                Timeout.InfiniteTimeSpan
+            );
+        }
+
+        _database.Do("INSERT INTO unrelated VALUES (1)");
+
+        _database.Writer.Begin(_database.NextEntry());
+        _database.Writer.Confirm(_transaction, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Should().BeNull();
+    }
+
+    [Fact]
     public void Chosen_names_with_numbers_are_kept()
     {
         _database.Do("CREATE TABLE a([port:4], [port:80])", "CREATE TABLE IF NOT EXISTS a(x)", "CREATE TABLE b AS SELECT * FROM a");
