@@ -26,10 +26,13 @@ internal sealed unsafe class WriteHasher(Connection connection)
     /// <summary>Whether <see cref="SubtractSchema"/> was called, so that <see cref="AddSchema"/> must follow.</summary>
     public bool ChangesSchema { get; private set; }
 
-    /// <summary>Adds a change of a user's table.</summary>
+    /// <summary>Adds a change of a user's table. SQLite reports an extension's change in place as a deletion.</summary>
     /// <param name="row">Its key and new values, in the format of <see cref="ChangeBatch"/>.</param>
     public void AddRow(ChangedTable table, ChangeKind kind, ReadOnlySpan<byte> row) =>
-        _sequence = Combine(_sequence, XxHash3.HashToUInt64(row) ^ (table.NameHash + (ulong)kind));
+        _sequence = Combine(
+            _sequence,
+            XxHash3.HashToUInt64(row) ^ (table.NameHash + (ulong)kind) ^ (kind == ChangeKind.Delete ? ExtensionLoader.BlobWriteHash : 0)
+        );
 
     /// <summary>Within SQLite's hook, adds a change of a shadow table or of <c>sqlite_sequence</c>.</summary>
     /// <returns>SQLite's result code.</returns>

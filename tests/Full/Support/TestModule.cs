@@ -4,7 +4,7 @@ namespace DistDb.Tests.Support;
 /// A SQLite extension with the collation <c>backwards</c> and the virtual table module <c>tally</c>. Such a table stores inserted integers
 /// in an ordinary table <c>&lt;name&gt;_rows</c>, as vector indexes do, and returns no rows itself. The module
 /// <c>shadow_tally</c> also declares that table as its shadow table. Inserting -1 makes the commit fail, and -2 leaves a handle open.
-/// A text that begins with -3 is also written into the first row of the table <c>t</c>, in place.
+/// A text that begins with -3 is also written into the first row of <c>t</c>, in place; with -4, into that of <c>f_content</c>.
 /// </summary>
 internal static class TestModule
 {
@@ -49,7 +49,9 @@ internal static class TestModule
           table->is_doomed |= value == -1;
           if (value > -2) return code;
           void *blob;
-          code = CALL(int, 123, (void *, char *, char *, char *, long long, int, void **))(table->database, "main", "t", "a", 1, 1, &blob);
+          char *name = value == -4 ? "f_content" : "t", *column = value == -4 ? "c0" : "a";
+          code = CALL(int, 123, (void *, char *, char *, char *, long long, int, void **))(
+            table->database, "main", name, column, 1, 1, &blob);
           if (value == -2) return code;
           char *text = CALL(char *, 109, (void *))(values[2]);
           return code || CALL(int, 125, (void *, char *, int, int))(blob, text, 3, 0) || CALL(int, 122, (void *))(blob);

@@ -22,16 +22,19 @@ public sealed class InnerTableTests : IDisposable
         database.Fail("CREATE TABLE child(a REFERENCES v_rows(a))").Code.Should().Be(FailureCode.Forbidden);
     }
 
-    [Fact]
-    public async Task Row_that_an_extension_changes_in_place_is_hashed_with_its_new_value()
+    [Theory]
+    [InlineData("-3")]
+    [InlineData("-4")]
+    public async Task Row_that_an_extension_changes_in_place_is_hashed_with_its_new_value(string target)
     {
         using var database = await CreateWithModuleAsync();
         database.Do("CREATE VIRTUAL TABLE v USING tally", "CREATE TABLE t AS SELECT 'text' AS a");
+        database.Do("CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f VALUES ('text')");
 
-        HashOf("-3a").Should().Be(HashOf("-3a")).And.NotBe(HashOf("-3b"));
+        HashOf("a").Should().Be(HashOf("a")).And.NotBe(HashOf("b"));
 
         ulong HashOf(string value) =>
-            database.Log(database.Command(TestDatabase.Sql($"INSERT INTO v VALUES ('{value}')"))).Single().Effect.Hash;
+            database.Log(database.Command(TestDatabase.Sql($"INSERT INTO v VALUES ('{target}{value}')"))).Single().Effect.Hash;
     }
 
     [Fact]
