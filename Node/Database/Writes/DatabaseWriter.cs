@@ -432,11 +432,14 @@ internal sealed class DatabaseWriter : IDisposable
     public void CommitOrDiverge()
     {
         var index = _entry.Index;
+
+        // Without virtual tables, the clients may have their answers. Then an error is a bug, which must not cost their writes.
+        var mayBeRejected = HasVirtualTables || _entry.Protocol < ProtocolVersion.RowHashes;
         try
         {
             Commit();
         }
-        catch (StorageFailedException e) when (e.IsInternalError)
+        catch (StorageFailedException e) when (e.IsInternalError && mayBeRejected)
         {
             var failure = new Failure(
                 FailureCode.SqlError,

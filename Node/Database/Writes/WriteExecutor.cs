@@ -105,8 +105,11 @@ internal sealed class WriteExecutor(
         {
             return ReplayStatements(entry, command, ordinal, collectRows, interruption);
         }
-        catch (StorageFailedException e) when (e.IsInternalError)
+        catch (StorageFailedException e)
+            when (e.IsInternalError && (e.SqliteCode == SqliteErrors.CorruptVirtualTable || entry.Protocol < ProtocolVersion.RowHashes))
         {
+            // Any other internal error is a bug, and stops the database. If it were a result, two followers with that bug would agree to
+            // leave out an acknowledged write. Nodes of 0.4 do that, so their entries keep that rule.
             return new WriteOutcome.Failed(transaction.Reject(e));
         }
     }

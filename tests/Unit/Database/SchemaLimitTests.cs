@@ -146,6 +146,29 @@ public sealed class SchemaLimitTests : IDisposable
         _db.Value("SELECT a FROM t").Should().Be(SqlValue.From(2));
     }
 
+    [Theory]
+    [InlineData("key")]
+    [InlineData(null)]
+    public unsafe void Failed_internal_statement_of_a_follower_is_no_result_to_vote_for(string? key)
+    {
+        _db.Do("CREATE TABLE t(a)");
+        var write = _db.Log(_db.Command(TestDatabase.Sql("INSERT INTO t VALUES (1)"), key)).Single();
+        _db.Restart();
+        _db.Log(_db.Command(TestDatabase.Sql("DELETE FROM t")));
+        var connection = ConnectionOf(_db.Writer);
+        _ = connection.Sqlite.sqlite3_limit(connection.Handle, LimitVariableNumber, 0);
+        _db.Writer.Begin(_db.NextEntry());
+
+        // Storing the key fails, or else the commit.
+        var apply = () =>
+        {
+            _db.Writer.Replay(write, 0, collectRows: false);
+            _db.Writer.CommitOrDiverge();
+        };
+
+        apply.Should().Throw<StorageFailedException>().Which.IsInternalError.Should().BeTrue();
+    }
+
     public void Dispose() => _db.Dispose();
 
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_connection")]
