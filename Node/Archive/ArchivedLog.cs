@@ -129,6 +129,25 @@ internal sealed class ArchivedLog
         }
     }
 
+    /// <summary>
+    /// An entry from a segment that marks it as overruled; null if none does. Only the nodes that have won the vote mark it, and
+    /// <see cref="Read(LogIndex)"/> may have chosen a segment of the one that has lost.
+    /// </summary>
+    /// <exception cref="DiskFullException">A download or a decrypted segment does not fit.</exception>
+    public ArchivedEntry? FindOverruled(LogIndex index)
+    {
+        foreach (var piece in _pieces.Where(piece => piece.First <= index && index <= piece.Last))
+        {
+            using var entries = Read(piece, index).GetEnumerator();
+            if (TryMoveNext(piece, entries) && entries.Current.Overruled is not null)
+            {
+                return entries.Current;
+            }
+        }
+
+        return null;
+    }
+
     /// <summary>The first available entry after a gap at the given index; null if there is none.</summary>
     public LogIndex? FirstAfter(LogIndex index) => _pieces.Find(p => p.First > index)?.First;
 

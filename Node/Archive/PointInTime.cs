@@ -180,7 +180,21 @@ internal static class PointInTime
                 foreach (var archived in plan.Read(backup.Database))
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    replay.Apply(archived);
+                    try
+                    {
+                        replay.Apply(archived);
+                    }
+                    catch (ReplayMismatchException)
+                    {
+                        if (log.FindOverruled(archived.Entry.Index) is not { } overruled)
+                        {
+                            throw;
+                        }
+
+                        replay.Rollback();
+                        replay.Apply(overruled);
+                    }
+
                     progress(Math.Max(0, archived.Entry.Index.Value - backup.Index));
                 }
 

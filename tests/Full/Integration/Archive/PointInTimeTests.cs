@@ -422,6 +422,21 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Overruled_entry_is_restored_although_the_outvoted_node_has_archived_more()
+    {
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, new WriteEffect(1, 1)));
+        _archiver.Sweep(isLast: true);
+        _overruled.Clear();
+        Record(new(1, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
+        using var outvoted = OpenArchive("outvoted", node: 1);
+        outvoted.Sweep(isLast: true);
+
+        Rows(Rebuild(backup, PointInTimeTarget.Last, "archive", "outvoted").Path).Should().Be(2);
+    }
+
+    [Fact]
     public void Restore_stops_at_an_entry_that_writes_other_values()
     {
         Sql("main", "CREATE TABLE t AS SELECT 1 AS a");
