@@ -66,6 +66,10 @@ internal static class SqlRefusals
             "CREATE TABLE x AS SELECT * FROM pragma_index_list('t')"
         ),
         new(
+            "in writes: reading `sqlite_schema` through a view, a trigger or `IN`",
+            "INSERT INTO t(b) SELECT (1, 2, 3, 4, 5) IN sqlite_schema"
+        ),
+        new(
             "in writes: `EXPLAIN`, except `EXPLAIN QUERY PLAN`",
             "EXPLAIN SELECT * FROM t",
             "EXPLAIN DELETE FROM t",

@@ -64,8 +64,8 @@ public sealed class SqlFeatureTests : IDisposable
     [Fact]
     public void Functions_allowed_in_writes_do_not_depend_on_the_replica()
     {
-        _leader.Do("CREATE TABLE seen(f, n, value)");
-        Replicate(_leader.Command(Sql("CREATE TABLE seen(f, n, value)")), default, entry: new(1, StartMs, 1));
+        var create = _leader.Command(Sql("CREATE TABLE seen(f, n, value)"));
+        Replicate(create, _leader.Execute(create).Should().BeOfType<WriteOutcome.Succeeded>().Subject.Effect, entry: new(1, StartMs, 1));
         var functions = _leader
             .Rows("SELECT DISTINCT name, narg FROM pragma_function_list WHERE name NOT LIKE '->%'")
             .Rows.Select(row => (Name: row[0].Text, Count: (int)row[1].Integer))
