@@ -3,7 +3,10 @@ namespace DistDb.Tests.Support.Sql;
 /// <summary>The SQLite features that are not available, row by row as in docs/sql.md. All are rejected with a reason.</summary>
 internal static class SqlRefusals
 {
-    /// <summary>The examples require a table t(a INTEGER PRIMARY KEY, b) with a row, statistics, and a full-text table d(x).</summary>
+    /// <summary>
+    /// The examples require a table t(a INTEGER PRIMARY KEY, b) with a row, statistics, an FTS5 table d(x), and an FTS4 table old(x) with a
+    /// row.
+    /// </summary>
     public static IReadOnlyList<SqlRefusal> All { get; } =
     [
         new(
@@ -45,6 +48,7 @@ internal static class SqlRefusals
             "SELECT fts3_tokenizer('simple')",
             "INSERT INTO t(b) SELECT fts3_tokenizer('simple', x'00')"
         ),
+        new("`optimize()` of FTS3 and FTS4, which writes within a query", "INSERT INTO t(b) SELECT optimize(old) FROM old"),
         new("`total_changes()`", "INSERT INTO t(b) VALUES (total_changes())"),
         new(
             "in writes: `sqlite_version()`, `sqlite_source_id()`, `sqlite_compileoption_get()`, "

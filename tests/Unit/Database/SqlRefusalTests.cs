@@ -18,6 +18,8 @@ public sealed class SqlRefusalTests : IDisposable
             "CREATE TABLE t(a INTEGER PRIMARY KEY, b)",
             "INSERT INTO t VALUES (1, 1)",
             "CREATE VIRTUAL TABLE d USING fts5(x)",
+            "CREATE VIRTUAL TABLE old USING fts4(x)",
+            "INSERT INTO old VALUES (1)",
             "ANALYZE"
         );
 
