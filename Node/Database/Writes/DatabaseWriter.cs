@@ -123,8 +123,11 @@ internal sealed class DatabaseWriter : IDisposable
     /// <inheritdoc cref="Connection.HasMoved"/>
     internal bool HasMoved => _connection.HasMoved;
 
-    /// <summary>Whether the database has virtual tables, as part of the open entry.</summary>
-    internal bool HasVirtualTables => _schema.HasVirtualTables;
+    /// <summary>
+    /// Whether SQLite may reject the commit because of the content. Virtual tables write their cached data at that time, and find damage.
+    /// That includes one which the open entry has written and then dropped.
+    /// </summary>
+    internal bool MayRejectCommit => _schema.HasVirtualTables || _schema.HasWrittenVirtualTables;
 
     /// <summary>Whether the last commit contains changes for clients that follow them.</summary>
     internal bool HasChanges => _changeLog.HasChanges;
@@ -434,7 +437,7 @@ internal sealed class DatabaseWriter : IDisposable
         var index = _entry.Index;
 
         // Without virtual tables, the clients may have their answers. Then an error is a bug, which must not cost their writes.
-        var mayBeRejected = HasVirtualTables || _entry.Protocol < ProtocolVersion.RowHashes;
+        var mayBeRejected = MayRejectCommit || _entry.Protocol < ProtocolVersion.RowHashes;
         try
         {
             Commit();

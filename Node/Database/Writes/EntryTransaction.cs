@@ -38,10 +38,8 @@ internal sealed class EntryTransaction
     /// <summary>Whether it sets the cluster's id.</summary>
     public bool IsBootstrap { get; set; }
 
-    /// <summary>
-    /// Whether SQLite may reject the commit because of the content. Virtual tables write their cached data at that time, and find damage.
-    /// </summary>
-    public bool MayRejectCommit => Writer.HasVirtualTables;
+    /// <inheritdoc cref="DatabaseWriter.MayRejectCommit"/>
+    public bool MayRejectCommit => Writer.MayRejectCommit;
 
     /// <inheritdoc cref="DatabaseWriter.BeginNext"/>
     public void BeginNext(EntryContext next)

@@ -43,6 +43,15 @@ public sealed class RejectedCommitTests : IAsyncLifetime
         );
         (await cluster.InsertAsync(size - 1, "after")).Should().BeOfType<WriteResult.Done>();
         await DoAsync("INSERT INTO f VALUES (1)");
+
+        // After the schema was read again, DROP destroys a second instance of the table, and the first one still takes part in the commit.
+        string[] dropping = ["INSERT INTO f VALUES (-1)", "CREATE TABLE x(a)", "DROP TABLE f"];
+        (await cluster[0].WriteAsync("main", [.. dropping.Select(sql => ScenarioCluster.Sql(sql))], true, null, default))
+            .Should()
+            .BeOfType<WriteResult.NotDone>()
+            .Which.Failure.Detail.Should()
+            .Contain("rejected the commit");
+        await cluster.UntilAsync(() => nodes.All(node => cluster[node].Monitor.View.Repair == null), "the nodes agree again");
         await cluster.CheckAsync();
 
         async Task DoAsync(string sql) => (await WriteAsync(sql)).Should().BeOfType<WriteResult.Done>();
