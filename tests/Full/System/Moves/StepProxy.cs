@@ -9,6 +9,7 @@ internal sealed class StepProxy : IAsyncDisposable
     private readonly HttpListener _listener = new();
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private readonly int _port = FreePorts.Find(2);
+    private readonly CancellationTokenSource _closing = new();
     private readonly Task _running;
 
     /// <param name="pair">The clusters.</param>
@@ -28,8 +29,10 @@ internal sealed class StepProxy : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        await _closing.CancelAsync();
         _listener.Close();
         await _running;
+        _closing.Dispose();
         _http.Dispose();
     }
 
@@ -76,9 +79,11 @@ internal sealed class StepProxy : IAsyncDisposable
     {
         try
         {
-            return await _listener.GetContextAsync();
+            // A wait that begins while the listener is being closed may never end.
+            return await _listener.GetContextAsync().WaitAsync(_closing.Token);
         }
-        catch (Exception e) when (e is ObjectDisposedException or HttpListenerException && !_listener.IsListening)
+        catch (Exception e)
+            when (e is OperationCanceledException or InvalidOperationException or HttpListenerException && _closing.IsCancellationRequested)
         {
             return null;
         }
