@@ -49,14 +49,14 @@ internal sealed partial class ClusterRestore(
                 // Check again: a node that has just caught up may have learned that the cluster is not new.
                 // The token in the settings is added only to a cluster without tokens, so it must come before those of the backup.
                 var isDue = readiness.IsUpToDate && topology.Master == topology.Self && readiness.AwaitsRestore && !directory.AwaitsFirst;
-                if (isDue && await TryRestoreAsync(stoppingToken).ConfigureAwait(false) is { } reason && readiness.AwaitsRestore)
+                if (isDue && await TryRestoreAsync(stoppingToken) is { } reason && readiness.AwaitsRestore)
                 {
                     LogFailed(options.Source, reason.TrimEnd('.'), retryInterval);
-                    await Task.Delay(retryInterval, stoppingToken).ConfigureAwait(false);
+                    await Task.Delay(retryInterval, stoppingToken);
                     retryInterval = retryInterval * 2 < _retryIntervalMax ? retryInterval * 2 : _retryIntervalMax;
                 }
 
-                await Task.Delay(_pollInterval, stoppingToken).ConfigureAwait(false);
+                await Task.Delay(_pollInterval, stoppingToken);
             }
 
             LogNotNew();
@@ -75,7 +75,7 @@ internal sealed partial class ClusterRestore(
             var folder = Directory.CreateDirectory(Path.Combine(transferFolder.Path, Guid.NewGuid().ToString("n")));
             try
             {
-                return await RestoreAsync(folder.FullName, cancellationToken).ConfigureAwait(false);
+                return await RestoreAsync(folder.FullName, cancellationToken);
             }
             finally
             {
@@ -91,7 +91,7 @@ internal sealed partial class ClusterRestore(
 
     private async Task<string?> RestoreAsync(string folder, CancellationToken cancellationToken)
     {
-        var source = await BackupSource.FindAsync(options.Source, Target, folder, cancellationToken).ConfigureAwait(false);
+        var source = await BackupSource.FindAsync(options.Source, Target, folder, cancellationToken);
         if (Target.Index is not null && source.Location != options.Source)
         {
             return "The backups may belong to several clusters, so the entry in --at is ambiguous. "
@@ -102,14 +102,14 @@ internal sealed partial class ClusterRestore(
         var (download, decrypted) = (Path.Combine(folder, "backup.tar"), Path.Combine(folder, "decrypted.tar"));
         try
         {
-            var tar = await source.FetchAsync(download, null, cancellationToken).ConfigureAwait(false);
+            var tar = await source.FetchAsync(download, null, cancellationToken);
             tar = EncryptedFile.Decrypt(tar, decrypted, options.Keys, cancellationToken);
             if (tar != download)
             {
                 File.Delete(download);
             }
 
-            await BackupReader.ExtractAsync(tar, folder, _ => true, cancellationToken).ConfigureAwait(false);
+            await BackupReader.ExtractAsync(tar, folder, _ => true, cancellationToken);
         }
         catch (Exception e) when (e is InvalidDataException or IOException)
         {
@@ -118,7 +118,7 @@ internal sealed partial class ClusterRestore(
 
         File.Delete(download);
         File.Delete(decrypted);
-        var failures = (await RollForwardAsync(folder, cancellationToken).ConfigureAwait(false)).ToList();
+        var failures = (await RollForwardAsync(folder, cancellationToken)).ToList();
         List<BackupDescription> backups = [];
         foreach (var path in Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal))
         {
@@ -142,9 +142,7 @@ internal sealed partial class ClusterRestore(
 
         failures.ForEach(f => LogOmitted(f.Database, f.Reason.TrimEnd('.'), source.Location));
         var tokens = TokenFile.Read(folder);
-        if (
-            await loader.LoadClusterAsync(backups, folder, tokens ?? TokenSet.Empty, cancellationToken).ConfigureAwait(false) is { } failure
-        )
+        if (await loader.LoadClusterAsync(backups, folder, tokens ?? TokenSet.Empty, cancellationToken) is { } failure)
         {
             return failure.Detail;
         }
@@ -177,7 +175,7 @@ internal sealed partial class ClusterRestore(
         }
 
         using var files = new ArchiveFiles(archive);
-        if (await files.ListAsync(main.ClusterId ?? Guid.Empty, cancellationToken).ConfigureAwait(false) is [])
+        if (await files.ListAsync(main.ClusterId ?? Guid.Empty, cancellationToken) is [])
         {
             throw new PointInTimeException(
                 $"The archive {archive.Target} has no log of the backup's cluster. Correct --archive; or, to restore only the backup, "

@@ -25,7 +25,7 @@ internal sealed class IdleMemory(ClusterTopology topology) : BackgroundService
         var (seen, collected) = (0L, 0L);
         try
         {
-            while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+            while (await timer.WaitForNextTickAsync(stoppingToken))
             {
                 var allocated = GC.GetTotalAllocatedBytes();
                 if (

@@ -28,7 +28,7 @@ internal static partial class NodeProcess
             RequireFreePort(settings.Location);
             using var traces = StartTraces(settings);
             var app = Build(settings);
-            await using (app.ConfigureAwait(false))
+            await using (app)
             {
                 var logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger(typeof(NodeProcess).FullName!);
                 SetFilesAside(settings, logger);
@@ -42,7 +42,7 @@ internal static partial class NodeProcess
                 using var stopping = cancellationToken.Register(app.Lifetime.StopApplication);
                 try
                 {
-                    await app.StartAsync(CancellationToken.None).ConfigureAwait(false);
+                    await app.StartAsync(CancellationToken.None);
                 }
                 catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
                 {
@@ -53,8 +53,8 @@ internal static partial class NodeProcess
 
                 StartupBanner.Show(settings, node, app.Services.GetRequiredService<AccessControl>().Mode, logger);
                 var shutdown = app.WaitForShutdownAsync(cancellationToken);
-                await ShowGeneratedTokenAsync(settings, node, shutdown).ConfigureAwait(false);
-                await shutdown.ConfigureAwait(false);
+                await ShowGeneratedTokenAsync(settings, node, shutdown);
+                await shutdown;
                 PrepareToRejoin(settings, node, logger);
 
                 // If a service fails, the host stops and treats this as a normal shutdown.
@@ -67,7 +67,7 @@ internal static partial class NodeProcess
         }
         catch (Exception e) when (DescribeFailure(e, settings.Location.Port) is not null)
         {
-            await Console.Error.WriteLineAsync(DescribeFailure(e, settings.Location.Port)).ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(DescribeFailure(e, settings.Location.Port));
             return 1;
         }
     }
@@ -156,12 +156,12 @@ internal static partial class NodeProcess
 
         while (node.Tokens.AwaitsFirst && !shutdown.IsCompleted)
         {
-            await Task.Delay(TimeSpan.FromMilliseconds(10)).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(10));
         }
 
         if (node.Tokens.Current?.Find(BearerToken.HashOf(token)) is not null)
         {
-            await Console.Error.WriteLineAsync($"The admin token is shown only once; store it safely: {token}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"The admin token is shown only once; store it safely: {token}");
         }
     }
 

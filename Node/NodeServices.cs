@@ -295,7 +295,7 @@ internal static class NodeServices
         async Task PruneAsync(long index, CancellationToken cancellationToken)
         {
             using var files = new ArchiveFiles(archive);
-            await files.DeleteBeforeAsync(node.Topology.ClusterId, index, cancellationToken).ConfigureAwait(false);
+            await files.DeleteBeforeAsync(node.Topology.ClusterId, index, cancellationToken);
         }
     }
 }

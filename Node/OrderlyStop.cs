@@ -26,21 +26,21 @@ internal sealed partial class OrderlyStop(
 
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
-        var isLeaving = await scaleDown.PrepareAsync().ConfigureAwait(false);
+        var isLeaving = await scaleDown.PrepareAsync();
         LogStopping(logger);
         using var closing = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         closing.CancelAfter(ShutdownTimeout);
         using var timeout = new CancellationTokenSource(_requestsShutdownTimeout);
         timeout.Token.Register(node.StopRequests);
-        await connections.CloseAsync().ConfigureAwait(false);
+        await connections.CloseAsync();
 
         // Completes after the last request.
         var stopped = server.StopAsync(closing.Token);
-        await node.DrainAsync().ConfigureAwait(false);
-        await stopped.ConfigureAwait(false);
+        await node.DrainAsync();
+        await stopped;
         if (isLeaving)
         {
-            await scaleDown.LeaveAsync().ConfigureAwait(false);
+            await scaleDown.LeaveAsync();
         }
 
         transport.EndIncomingLinks();

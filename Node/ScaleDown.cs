@@ -28,7 +28,7 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
         try
         {
             // Zero pods only stop the cluster.
-            var replicas = await set.GetReplicasAsync(_stepTimeout).ConfigureAwait(false);
+            var replicas = await set.GetReplicasAsync(_stepTimeout);
             if (replicas == 0 || replicas > node.Id.Value)
             {
                 return false;
@@ -42,7 +42,7 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
             return false;
         }
 
-        return node.Topology.Master != node.Id || await RunStepAsync(TransferMasterRoleAsync).ConfigureAwait(false);
+        return node.Topology.Master != node.Id || await RunStepAsync(TransferMasterRoleAsync);
     }
 
     /// <summary>Removes the node. Call it after the last request of a client.</summary>
@@ -55,9 +55,7 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
             .Topology.Membership.Voters.Where(id => id != node.Id && node.Topology.ViewOf(id).Link.IsReachable)
             .DefaultIfEmpty()
             .Min();
-        var result = await node
-            .Writes.SubmitAsync(new PromoteOperation(successor.Value), Caller.Node, cancellationToken)
-            .ConfigureAwait(false);
+        var result = await node.Writes.SubmitAsync(new PromoteOperation(successor.Value), Caller.Node, cancellationToken);
         return (result as WriteResult.NotDone)?.Failure;
     }
 
@@ -68,10 +66,10 @@ internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node,
         var reason = "the cluster did not respond in time.";
         try
         {
-            while (await step(timeout.Token).ConfigureAwait(false) is { } failure)
+            while (await step(timeout.Token) is { } failure)
             {
                 reason = $"the cluster responded: {failure.Detail}";
-                await Task.Delay(TimeSpan.FromMilliseconds(250), timeout.Token).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromMilliseconds(250), timeout.Token);
             }
 
             return true;

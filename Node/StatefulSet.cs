@@ -20,7 +20,7 @@ internal sealed record StatefulSet(string Name, Uri Api, string ServiceAccountFo
             http.Timeout = timeout;
             http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", Read("token"));
             var path = $"/apis/apps/v1/namespaces/{Read("namespace")}/statefulsets/{Uri.EscapeDataString(Name)}/scale";
-            var scale = JsonElement.Parse(await http.GetStringAsync(new Uri(Api, path)).ConfigureAwait(false));
+            var scale = JsonElement.Parse(await http.GetStringAsync(new Uri(Api, path)));
 
             // Kubernetes omits a zero.
             return scale.GetProperty("spec").TryGetProperty("replicas", out var replicas) ? replicas.GetInt32() : 0;

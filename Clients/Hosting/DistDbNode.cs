@@ -108,8 +108,8 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     {
         _isStopped = true;
 
-        // The caller of a start receives its error.
-        await StartAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // The caller of a start receives its error. The node's code must not run in the application's context, which Dispose blocks.
+        await StartAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         _lifetime?.StopApplication();
         await _shutdown.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -118,7 +118,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     public async ValueTask DisposeAsync()
     {
         // A host that was never started does not stop its services.
-        await StopAsync(CancellationToken.None).ConfigureAwait(false);
+        await StopAsync(CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         _invoker?.Dispose();
         _network?.Dispose();
         if (_app is not null)

@@ -14,8 +14,7 @@ internal sealed class ArchiveFiles(LogArchiveOptions options) : IDisposable
     public async Task<IReadOnlyList<ArchiveSegment>> ListAsync(Guid clusterId, CancellationToken cancellationToken)
     {
         var all =
-            _store is not null
-                ? ArchiveSegment.Find(await _store.ListAsync(ArchiveSegment.NameStart, cancellationToken).ConfigureAwait(false))
+            _store is not null ? ArchiveSegment.Find(await _store.ListAsync(ArchiveSegment.NameStart, cancellationToken))
             : Directory.Exists(options.Folder) ? ArchiveSegment.List(options.Folder)
             : [];
         return [.. all.Where(s => s.ClusterId == clusterId)];
@@ -26,7 +25,7 @@ internal sealed class ArchiveFiles(LogArchiveOptions options) : IDisposable
     /// </summary>
     public async Task DeleteBeforeAsync(Guid clusterId, long index, CancellationToken cancellationToken)
     {
-        var segments = await ListAsync(clusterId, cancellationToken).ConfigureAwait(false);
+        var segments = await ListAsync(clusterId, cancellationToken);
         var older = segments.GroupBy(s => s.Node).SelectMany(own => own.OrderBy(s => s.Last).SkipLast(1));
         foreach (var segment in older.Where(s => s.Last.Value < index))
         {
@@ -36,7 +35,7 @@ internal sealed class ArchiveFiles(LogArchiveOptions options) : IDisposable
             }
             else
             {
-                await _store.DeleteAsync(segment.Path, cancellationToken).ConfigureAwait(false);
+                await _store.DeleteAsync(segment.Path, cancellationToken);
             }
         }
     }

@@ -44,8 +44,8 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
         {
             while (true)
             {
-                var isDone = await TryUploadAsync(cancellationToken).ConfigureAwait(false);
-                await Task.Delay(isDone ? _interval : _retryInterval, time, cancellationToken).ConfigureAwait(false);
+                var isDone = await TryUploadAsync(cancellationToken);
+                await Task.Delay(isDone ? _interval : _retryInterval, time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -59,7 +59,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
     {
         try
         {
-            await TryUploadAsync(cancellationToken).ConfigureAwait(false);
+            await TryUploadAsync(cancellationToken);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
@@ -82,7 +82,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
         {
             foreach (var segment in segments.Where(s => !_uploaded.Contains(s.Path)))
             {
-                await UploadAsync(segment, cancellationToken).ConfigureAwait(false);
+                await UploadAsync(segment, cancellationToken);
                 _uploaded.Add(segment.Path);
                 Interlocked.Exchange(ref _uploadedIndex, segment.Last.Value);
             }
@@ -93,7 +93,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
                 _uploaded.Remove(segment.Path);
             }
 
-            await UploadEndAsync(cancellationToken).ConfigureAwait(false);
+            await UploadEndAsync(cancellationToken);
             if (_failureReportedAt is not null)
             {
                 _failureReportedAt = null;
@@ -128,12 +128,12 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
         }
 
         _store ??= open();
-        await _store.WriteAsync(name, [], cancellationToken).ConfigureAwait(false);
-        foreach (var earlier in await _store.ListAsync(LogEnd.NameStartOf(name), cancellationToken).ConfigureAwait(false))
+        await _store.WriteAsync(name, [], cancellationToken);
+        foreach (var earlier in await _store.ListAsync(LogEnd.NameStartOf(name), cancellationToken))
         {
             if (earlier != name)
             {
-                await _store.DeleteAsync(earlier, cancellationToken).ConfigureAwait(false);
+                await _store.DeleteAsync(earlier, cancellationToken);
             }
         }
 
@@ -143,12 +143,10 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
     private async Task UploadAsync(ArchiveSegment segment, CancellationToken cancellationToken)
     {
         _store ??= open();
-        _features ??= await StoreFeatures.CheckAsync(_store, cancellationToken).ConfigureAwait(false);
-        var file = new FileStream(segment.Path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete);
-        await using var _ = file.ConfigureAwait(false);
-        var upload = _store.BeginUpload(Path.GetFileName(segment.Path), file.Length, outageMax: TimeSpan.Zero);
-        await using var __ = upload.ConfigureAwait(false);
-        await file.CopyToAsync(upload, cancellationToken).ConfigureAwait(false);
-        await upload.CompleteAsync(cancellationToken).ConfigureAwait(false);
+        _features ??= await StoreFeatures.CheckAsync(_store, cancellationToken);
+        await using var file = new FileStream(segment.Path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete);
+        await using var upload = _store.BeginUpload(Path.GetFileName(segment.Path), file.Length, outageMax: TimeSpan.Zero);
+        await file.CopyToAsync(upload, cancellationToken);
+        await upload.CompleteAsync(cancellationToken);
     }
 }

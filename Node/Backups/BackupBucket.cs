@@ -32,46 +32,43 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
     /// <summary>Checks once that the store can be used.</summary>
     public async Task PrepareAsync(CancellationToken cancellationToken)
     {
-        _features ??= await StoreFeatures.CheckAsync(Store, cancellationToken).ConfigureAwait(false);
+        _features ??= await StoreFeatures.CheckAsync(Store, cancellationToken);
         if (!_features.HasConditionalWrites)
         {
-            await RequireOwnerAsync(cancellationToken).ConfigureAwait(false);
+            await RequireOwnerAsync(cancellationToken);
         }
     }
 
     public async Task<IReadOnlyList<BackupName>> ListAsync(CancellationToken cancellationToken) =>
-        BackupName.Find(await Store.ListAsync(BackupName.Start, cancellationToken).ConfigureAwait(false));
+        BackupName.Find(await Store.ListAsync(BackupName.Start, cancellationToken));
 
     public async Task<IAsyncDisposable?> TryEnterAsync(CancellationToken cancellationToken)
     {
-        await PrepareAsync(cancellationToken).ConfigureAwait(false);
+        await PrepareAsync(cancellationToken);
         if (!_features!.HasConditionalWrites)
         {
             return new SoleOwner();
         }
 
         _lock ??= new(Store, LockName, node);
-        return await _lock.TryEnterAsync(cancellationToken).ConfigureAwait(false);
+        return await _lock.TryEnterAsync(cancellationToken);
     }
 
     public async Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken)
     {
-        var upload = Store.BeginUpload(name.ToString(), archive.Bytes, _outageMax);
-        await using var _ = upload.ConfigureAwait(false);
-        await EncryptedFile
-            .WriteAsync(upload, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken)
-            .ConfigureAwait(false);
-        return (location.Describe(name.ToString()), await upload.CompleteAsync(cancellationToken).ConfigureAwait(false));
+        await using var upload = Store.BeginUpload(name.ToString(), archive.Bytes, _outageMax);
+        await EncryptedFile.WriteAsync(upload, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken);
+        return (location.Describe(name.ToString()), await upload.CompleteAsync(cancellationToken));
     }
 
     public async Task DeleteAsync(IEnumerable<BackupName> backups, CancellationToken cancellationToken)
     {
         foreach (var backup in backups)
         {
-            await Store.DeleteAsync(backup.ToString(), cancellationToken).ConfigureAwait(false);
+            await Store.DeleteAsync(backup.ToString(), cancellationToken);
         }
 
-        await Store.AbortUploadsAsync(BackupName.Start, _uploadAgeMax, cancellationToken).ConfigureAwait(false);
+        await Store.AbortUploadsAsync(BackupName.Start, _uploadAgeMax, cancellationToken);
     }
 
     public void Dispose() => _store?.Dispose();
@@ -79,11 +76,11 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
     /// <summary>Without conditional writes, there is no lock, so the first node that uses the folder remains the only one.</summary>
     private async Task RequireOwnerAsync(CancellationToken cancellationToken)
     {
-        var owner = await Store.ReadAsync(OwnerName, cancellationToken).ConfigureAwait(false);
+        var owner = await Store.ReadAsync(OwnerName, cancellationToken);
         if (owner is null)
         {
-            await Store.WriteAsync(OwnerName, Encoding.UTF8.GetBytes(node), cancellationToken).ConfigureAwait(false);
-            owner = await Store.ReadAsync(OwnerName, cancellationToken).ConfigureAwait(false);
+            await Store.WriteAsync(OwnerName, Encoding.UTF8.GetBytes(node), cancellationToken);
+            owner = await Store.ReadAsync(OwnerName, cancellationToken);
         }
 
         var name = Encoding.UTF8.GetString(owner?.Content ?? []);

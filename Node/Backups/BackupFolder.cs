@@ -53,11 +53,9 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         {
             disk.Require(archive.Bytes);
             var file = new CountedFile(draft);
-            await using (file.ConfigureAwait(false))
+            await using (file)
             {
-                await EncryptedFile
-                    .WriteAsync(file, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken)
-                    .ConfigureAwait(false);
+                await EncryptedFile.WriteAsync(file, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken);
                 FileSync.Sync(file);
                 bytes = file.Length;
             }

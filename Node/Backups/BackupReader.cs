@@ -24,21 +24,20 @@ internal static class BackupReader
         CancellationToken cancellation
     )
     {
-        var reader = new TarReader(File.OpenRead(path));
-        await using var _ = reader.ConfigureAwait(false);
+        await using var reader = new TarReader(File.OpenRead(path));
         try
         {
-            var sums = await ReadListAsync(reader, cancellation).ConfigureAwait(false);
+            var sums = await ReadListAsync(reader, cancellation);
             var missing = sums.Keys.Where(includes).ToHashSet();
             while (missing.Count > 0)
             {
-                var entry = await reader.GetNextEntryAsync(copyData: false, cancellation).ConfigureAwait(false)
+                var entry = await reader.GetNextEntryAsync(copyData: false, cancellation)
                     ?? throw new InvalidDataException($"\"{missing.First()}\" is missing.");
                 var name = NameOf(entry.Name);
                 if (missing.Remove(name))
                 {
                     using var file = folder is null ? Stream.Null : new CountedFile(Path.Combine(folder, entry.Name));
-                    var sum = await CopyAsync(entry.DataStream ?? Stream.Null, file, cancellation).ConfigureAwait(false);
+                    var sum = await CopyAsync(entry.DataStream ?? Stream.Null, file, cancellation);
                     if (!sum.AsSpan().SequenceEqual(sums[name]))
                     {
                         throw new InvalidDataException($"the checksum of \"{name}\" is wrong.");
@@ -66,17 +65,14 @@ internal static class BackupReader
 
     private static async Task<Dictionary<string, byte[]>> ReadListAsync(TarReader reader, CancellationToken cancellation)
     {
-        if (
-            await reader.GetNextEntryAsync(copyData: false, cancellation).ConfigureAwait(false)
-            is not { Name: ListName, DataStream: { } list }
-        )
+        if (await reader.GetNextEntryAsync(copyData: false, cancellation) is not { Name: ListName, DataStream: { } list })
         {
             throw new InvalidDataException($"its first entry is not {ListName}.");
         }
 
         using var lines = new StreamReader(list);
         Dictionary<string, byte[]> sums = [];
-        while (await lines.ReadLineAsync(cancellation).ConfigureAwait(false) is { } line)
+        while (await lines.ReadLineAsync(cancellation) is { } line)
         {
             sums.Add(NameOf(line[66..]), Convert.FromHexString(line[..64]));
         }
@@ -90,7 +86,7 @@ internal static class BackupReader
         using var hash = SHA256.Create();
         using (var hashing = new CryptoStream(copy, hash, CryptoStreamMode.Write, leaveOpen: true))
         {
-            await content.CopyToAsync(hashing, cancellation).ConfigureAwait(false);
+            await content.CopyToAsync(hashing, cancellation);
         }
 
         return hash.Hash!;

@@ -73,19 +73,19 @@ internal sealed partial class BackupSchedule(
         {
             while (true)
             {
-                var due = await FindDueAsync(stoppingToken).ConfigureAwait(false);
+                var due = await FindDueAsync(stoppingToken);
                 Volatile.Write(ref _nextAtMs, (due ?? time.GetUtcNow()).ToUnixTimeMilliseconds());
                 while (due is { } at && time.GetUtcNow() is var now && at > now)
                 {
                     // The target responds and has a recent backup, possibly of another node.
                     _lastFailure = TargetFailure.Resolve(_lastFailure);
-                    await Task.Delay(at - now < _waitMax ? at - now : _waitMax, time, stoppingToken).ConfigureAwait(false);
+                    await Task.Delay(at - now < _waitMax ? at - now : _waitMax, time, stoppingToken);
                 }
 
-                if (due is null || !await TryBackUpAsync(stoppingToken).ConfigureAwait(false))
+                if (due is null || !await TryBackUpAsync(stoppingToken))
                 {
                     Volatile.Write(ref _nextAtMs, (time.GetUtcNow() + RetryInterval).ToUnixTimeMilliseconds());
-                    await Task.Delay(RetryInterval, time, stoppingToken).ConfigureAwait(false);
+                    await Task.Delay(RetryInterval, time, stoppingToken);
                 }
             }
         }
@@ -110,13 +110,13 @@ internal sealed partial class BackupSchedule(
     {
         try
         {
-            await target.PrepareAsync(cancellationToken).ConfigureAwait(false);
+            await target.PrepareAsync(cancellationToken);
             while (clusterId() == Guid.Empty)
             {
-                await Task.Delay(_readyPollInterval, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_readyPollInterval, time, cancellationToken);
             }
 
-            return NextAfter(await FindNewestAsync(cancellationToken).ConfigureAwait(false));
+            return NextAfter(await FindNewestAsync(cancellationToken));
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
         {
@@ -127,7 +127,7 @@ internal sealed partial class BackupSchedule(
 
     private async Task<DateTimeOffset?> FindNewestAsync(CancellationToken cancellationToken)
     {
-        var backups = await target.ListAsync(cancellationToken).ConfigureAwait(false);
+        var backups = await target.ListAsync(cancellationToken);
         Volatile.Write(ref _newest, backups.Where(b => !b.IsOfOtherCluster(clusterId())).MaxBy(b => b.MadeAt));
         if (NewestAt > _lastFailure?.At && NewestAt <= time.GetUtcNow())
         {
@@ -149,22 +149,22 @@ internal sealed partial class BackupSchedule(
     {
         for (var look = 0; AwaitsRestore() || (look < ReadyLooksMax && !isReady()); look++)
         {
-            await Task.Delay(_readyPollInterval, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_readyPollInterval, time, cancellationToken);
         }
 
         var folder = Path.Combine(workFolder, Guid.NewGuid().ToString("n"));
         try
         {
-            var turn = await target.TryEnterAsync(cancellationToken).ConfigureAwait(false);
+            var turn = await target.TryEnterAsync(cancellationToken);
             if (turn is null)
             {
                 // Another node is creating the backup. If it fails, this node tries again later.
                 return false;
             }
 
-            await using var _ = turn.ConfigureAwait(false);
+            await using var _ = turn;
             if (
-                await FindNewestAsync(cancellationToken).ConfigureAwait(false) is { } newest
+                await FindNewestAsync(cancellationToken) is { } newest
                 && newest <= time.GetUtcNow()
                 && NextAfter(newest) > time.GetUtcNow()
             )
@@ -173,7 +173,7 @@ internal sealed partial class BackupSchedule(
             }
 
             Directory.CreateDirectory(folder);
-            var (archive, failure) = await collect(folder, cancellationToken).ConfigureAwait(false);
+            var (archive, failure) = await collect(folder, cancellationToken);
             if (archive is null)
             {
                 ReportFailure(failure!.Detail);
@@ -183,7 +183,7 @@ internal sealed partial class BackupSchedule(
             // A restore relies on the name's time, so it must not be before the last entry's, even if this node's clock is slow.
             var name = BackupName.Of(archive.Databases[0]);
             name = time.GetUtcNow() is var now && now > name.MadeAt ? name with { MadeAt = now } : name;
-            var existing = await target.ListAsync(cancellationToken).ConfigureAwait(false);
+            var existing = await target.ListAsync(cancellationToken);
             if (existing.LastOrDefault(b => b.Cluster is not null && b.Cluster == name.Cluster) is { } best && best.Index > name.Index)
             {
                 var reason =
@@ -193,11 +193,11 @@ internal sealed partial class BackupSchedule(
                 return false;
             }
 
-            var (path, bytes) = await target.WriteAsync(archive, name, cancellationToken).ConfigureAwait(false);
+            var (path, bytes) = await target.WriteAsync(archive, name, cancellationToken);
             Volatile.Write(ref _newest, name);
             _lastFailure = TargetFailure.Resolve(_lastFailure);
             LogMade(archive.Databases.Count, path, bytes, archive.Index);
-            await DeleteOldAsync(name.Cluster, cancellationToken).ConfigureAwait(false);
+            await DeleteOldAsync(name.Cluster, cancellationToken);
             return true;
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
@@ -239,7 +239,7 @@ internal sealed partial class BackupSchedule(
         {
             // The newest backup is never too old. If this node was paused since it got the lock, deleting is still safe: the others have
             // already deleted the same backups. Those of other clusters expire first, whatever their clocks showed.
-            var backups = (await target.ListAsync(cancellationToken).ConfigureAwait(false)).OrderBy(b => b.Cluster == cluster).ToList();
+            var backups = (await target.ListAsync(cancellationToken)).OrderBy(b => b.Cluster == cluster).ToList();
 
             // The best backup of another cluster may be the only copy of its data, for example if this one was started empty by mistake.
             backups.RemoveAll(
@@ -252,11 +252,11 @@ internal sealed partial class BackupSchedule(
             );
             var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
             var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest);
-            await target.DeleteAsync(expired, cancellationToken).ConfigureAwait(false);
+            await target.DeleteAsync(expired, cancellationToken);
             if (PruneArchive is not null && backups.Count > 1)
             {
                 // Count the backups that were just deleted, too: a file that was being imported during a backup needs earlier entries.
-                await PruneArchive(backups.Min(b => b.Index), cancellationToken).ConfigureAwait(false);
+                await PruneArchive(backups.Min(b => b.Index), cancellationToken);
             }
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))

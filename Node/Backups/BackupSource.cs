@@ -24,7 +24,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
         CancellationToken cancellation
     )
     {
-        if (await ListAsync(from, cancellation).ConfigureAwait(false) is not { } names)
+        if (await ListAsync(from, cancellation) is not { } names)
         {
             return new(from);
         }
@@ -47,8 +47,8 @@ internal sealed record BackupSource(string Location, string? Older = null)
         while (
             best.Cluster is null
             && backups.FindLast(b => b.Cluster is null && b.Index > best.Index) is { } rival
-            && await ReadClusterAsync(LocationOf(rival), workFolder, cancellation).ConfigureAwait(false) is { } cluster
-            && await ReadClusterAsync(LocationOf(best), workFolder, cancellation).ConfigureAwait(false) == cluster
+            && await ReadClusterAsync(LocationOf(rival), workFolder, cancellation) is { } cluster
+            && await ReadClusterAsync(LocationOf(best), workFolder, cancellation) == cluster
         )
         {
             best = rival;
@@ -62,7 +62,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
     /// <summary>The backups in a folder, which may be in an object store, oldest first.</summary>
     /// <exception cref="IOException">The folder cannot be read.</exception>
     public static async Task<IReadOnlyList<BackupName>> ListBackupsAsync(string folder, CancellationToken cancellation) =>
-        BackupName.Find(await ListAsync(folder, cancellation).ConfigureAwait(false) ?? []);
+        BackupName.Find(await ListAsync(folder, cancellation) ?? []);
 
     /// <summary>The path or URL of a backup in a folder.</summary>
     public static string LocationIn(string folder, BackupName backup) =>
@@ -80,7 +80,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
         }
 
         using var bucket = OpenBucket(location);
-        await ObjectDownload.SaveAsync(bucket, location.Prefix, path, progress, cancellation).ConfigureAwait(false);
+        await ObjectDownload.SaveAsync(bucket, location.Prefix, path, progress, cancellation);
         return path;
     }
 
@@ -103,12 +103,12 @@ internal sealed record BackupSource(string Location, string? Older = null)
         var location = ObjectLocation.TryParse(from)
             ?? throw new FileNotFoundException($"\"{from}\" is not valid; use s3://bucket/prefix.");
         using var bucket = OpenBucket(location);
-        if (location.Prefix.Length > 0 && await bucket.FindAsync(location.Prefix, cancellation).ConfigureAwait(false) is not null)
+        if (location.Prefix.Length > 0 && await bucket.FindAsync(location.Prefix, cancellation) is not null)
         {
             return null;
         }
 
-        var keys = await bucket.ListAsync(location.KeyOf(BackupName.Start), cancellation).ConfigureAwait(false);
+        var keys = await bucket.ListAsync(location.KeyOf(BackupName.Start), cancellation);
         return keys.Select(k => k[location.KeyOf("").Length..]);
     }
 
@@ -118,8 +118,8 @@ internal sealed record BackupSource(string Location, string? Older = null)
         var folder = Directory.CreateDirectory(Path.Combine(workFolder, Guid.NewGuid().ToString("n"))).FullName;
         try
         {
-            var tar = await new BackupSource(location).FetchAsync(Path.Combine(folder, "tar"), null, cancellation).ConfigureAwait(false);
-            await BackupReader.ExtractAsync(tar, folder, name => name == DatabaseName.Main.Value, cancellation).ConfigureAwait(false);
+            var tar = await new BackupSource(location).FetchAsync(Path.Combine(folder, "tar"), null, cancellation);
+            await BackupReader.ExtractAsync(tar, folder, name => name == DatabaseName.Main.Value, cancellation);
             return BackupFile.Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value))?.ClusterId;
         }
         catch (InvalidDataException)

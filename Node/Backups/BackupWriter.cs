@@ -47,8 +47,8 @@ internal sealed class BackupWriter
         CancellationToken cancellationToken
     )
     {
-        var (made, failure) = await backups.BackUpAsync(name: null, isStrong, folder, cancellationToken).ConfigureAwait(false);
-        return failure is null ? (await OfAsync(made, folder, cancellationToken).ConfigureAwait(false), null) : (null, failure);
+        var (made, failure) = await backups.BackUpAsync(name: null, isStrong, folder, cancellationToken);
+        return failure is null ? (await OfAsync(made, folder, cancellationToken), null) : (null, failure);
     }
 
     /// <summary>Creates an archive of existing backups.</summary>
@@ -63,7 +63,7 @@ internal sealed class BackupWriter
         var sums = new StringBuilder();
         foreach (var file in FilesOf(backups, folder))
         {
-            var hash = await HashAsync(Path.Combine(folder, file), cancellationToken).ConfigureAwait(false);
+            var hash = await HashAsync(Path.Combine(folder, file), cancellationToken);
             sums.Append(Convert.ToHexStringLower(hash)).Append("  ").Append(file).Append('\n');
         }
 
@@ -73,23 +73,23 @@ internal sealed class BackupWriter
     /// <summary>The SHA-256 of a file.</summary>
     public static async Task<byte[]> HashAsync(string path, CancellationToken cancellationToken)
     {
-        var file = new FileStream(path, new FileStreamOptions { Options = FileOptions.Asynchronous | FileOptions.SequentialScan });
-        await using var _ = file.ConfigureAwait(false);
-        return await SHA256.HashDataAsync(file, cancellationToken).ConfigureAwait(false);
+        await using var file = new FileStream(
+            path,
+            new FileStreamOptions { Options = FileOptions.Asynchronous | FileOptions.SequentialScan }
+        );
+        return await SHA256.HashDataAsync(file, cancellationToken);
     }
 
     /// <summary>Writes the archive.</summary>
     /// <exception cref="IOException">A file cannot be read, or the stream cannot be written.</exception>
     public async Task WriteToAsync(Stream stream, CancellationToken cancellationToken)
     {
-        var tar = new TarWriter(stream, TarEntryFormat.Pax, leaveOpen: true);
-        await using var _ = tar.ConfigureAwait(false);
+        await using var tar = new TarWriter(stream, TarEntryFormat.Pax, leaveOpen: true);
         using var list = new MemoryStream(Encoding.ASCII.GetBytes(_sums));
-        await tar.WriteEntryAsync(new PaxTarEntry(TarEntryType.RegularFile, "SHA256SUMS") { DataStream = list }, cancellationToken)
-            .ConfigureAwait(false);
+        await tar.WriteEntryAsync(new PaxTarEntry(TarEntryType.RegularFile, "SHA256SUMS") { DataStream = list }, cancellationToken);
         foreach (var file in FilesOf(Databases, _folder))
         {
-            await tar.WriteEntryAsync(Path.Combine(_folder, file), file, cancellationToken).ConfigureAwait(false);
+            await tar.WriteEntryAsync(Path.Combine(_folder, file), file, cancellationToken);
         }
     }
 

@@ -29,7 +29,7 @@ internal sealed class StoredBackups(
     {
         try
         {
-            return (schedule is null ? [] : await BackupSource.ListBackupsAsync(schedule.Target, cancellation).ConfigureAwait(false), null);
+            return (schedule is null ? [] : await BackupSource.ListBackupsAsync(schedule.Target, cancellation), null);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -77,15 +77,10 @@ internal sealed class StoredBackups(
         try
         {
             var source = name is null
-                ? await BackupSource
-                    .FindAsync(schedule.Target, target ?? PointInTimeTarget.Last, folder, cancellation)
-                    .ConfigureAwait(false)
+                ? await BackupSource.FindAsync(schedule.Target, target ?? PointInTimeTarget.Last, folder, cancellation)
                 : new(BackupSource.LocationIn(schedule.Target, name));
-            var listed = await FetchAsync(source, database, folder, cancellation).ConfigureAwait(false);
-            if (
-                target is { } point
-                && await RollForwardAsync(point, database, folder, warnings, cancellation).ConfigureAwait(false) is { } failure
-            )
+            var listed = await FetchAsync(source, database, folder, cancellation);
+            if (target is { } point && await RollForwardAsync(point, database, folder, warnings, cancellation) is { } failure)
             {
                 return failure;
             }
@@ -119,20 +114,19 @@ internal sealed class StoredBackups(
         var (download, decrypted) = (Path.Combine(folder, "backup.tar"), Path.Combine(folder, "decrypted.tar"));
         try
         {
-            var tar = await source
-                .FetchAsync(download, (arrived, total) => ImportedFile.RequireRoom(folder, total ?? arrived, arrived), cancellation)
-                .ConfigureAwait(false);
+            var tar = await source.FetchAsync(
+                download,
+                (arrived, total) => ImportedFile.RequireRoom(folder, total ?? arrived, arrived),
+                cancellation
+            );
             ImportedFile.RequireRoom(folder, new FileInfo(tar).Length, tar == download ? new FileInfo(tar).Length : 0);
-            tar = await Task.Run(() => EncryptedFile.Decrypt(tar, decrypted, schedule!.Keys, cancellation), cancellation)
-                .ConfigureAwait(false);
+            tar = await Task.Run(() => EncryptedFile.Decrypt(tar, decrypted, schedule!.Keys, cancellation), cancellation);
             if (tar != download)
             {
                 File.Delete(download);
             }
 
-            return await BackupReader
-                .ExtractAsync(tar, folder, name => name == database || name == DatabaseName.Main.Value, cancellation)
-                .ConfigureAwait(false);
+            return await BackupReader.ExtractAsync(tar, folder, name => name == database || name == DatabaseName.Main.Value, cancellation);
         }
         catch (Exception e) when (e is InvalidDataException or IOException)
         {
@@ -156,7 +150,7 @@ internal sealed class StoredBackups(
         // A majority confirms where the log ends, so that a time after the last write can be restored at once.
         var nowMs = timeouts.Time.GetUtcNow().ToUnixTimeMilliseconds();
         var deadline = timeouts.NewDeadline();
-        if (await barrier.WaitAsync(null, new(true), deadline, cancellation).ConfigureAwait(false) is { } failure)
+        if (await barrier.WaitAsync(null, new(true), deadline, cancellation) is { } failure)
         {
             return failure;
         }
@@ -164,11 +158,9 @@ internal sealed class StoredBackups(
         var end = new LogEnd(topology.ClusterId, monitor.View.CommitIndex.Value, nowMs);
         var point = target.TimeMs is null ? target : target with { CurrentEnd = end };
         var report = await Task.Run(
-                () =>
-                    PointInTime.RollForward(folder, database, [archive!.Target], point, local.Extensions, archive.Keys, null, cancellation),
-                cancellation
-            )
-            .ConfigureAwait(false);
+            () => PointInTime.RollForward(folder, database, [archive!.Target], point, local.Extensions, archive.Keys, null, cancellation),
+            cancellation
+        );
         warnings.AddRange(report.Warnings);
         if (target == PointInTimeTarget.Last && report.Results is [var result] && result.DescribeMissingWrites(end) is { } missing)
         {

@@ -14,15 +14,15 @@ internal static class EncryptedFile
     {
         if (keys is null)
         {
-            await write(output).ConfigureAwait(false);
+            await write(output);
             return;
         }
 
         using var cipher = ChunkCipher.Create(keys);
-        await output.WriteAsync(cipher.Header, cancellation).ConfigureAwait(false);
+        await output.WriteAsync(cipher.Header, cancellation);
         using var chunks = new ChunkWriter(output, cipher);
-        await write(chunks).ConfigureAwait(false);
-        await chunks.WriteChunkAsync(cancellation).ConfigureAwait(false);
+        await write(chunks);
+        await chunks.WriteChunkAsync(cancellation);
     }
 
     /// <summary>Writes the encrypted content of a file to a stream, which stays open.</summary>
@@ -30,7 +30,7 @@ internal static class EncryptedFile
     public static async Task EncryptAsync(string path, Stream output, BackupKeys keys, CancellationToken cancellation)
     {
         using var plain = File.OpenRead(path);
-        await WriteAsync(output, keys, stream => plain.CopyToAsync(stream, cancellation), cancellation).ConfigureAwait(false);
+        await WriteAsync(output, keys, stream => plain.CopyToAsync(stream, cancellation), cancellation);
     }
 
     /// <summary>Whether a file begins like an encrypted one.</summary>
@@ -134,7 +134,7 @@ internal static class EncryptedFile
                 buffer = buffer[count..];
                 if (_count == ChunkCipher.ChunkBytes)
                 {
-                    await WriteChunkAsync(cancellationToken).ConfigureAwait(false);
+                    await WriteChunkAsync(cancellationToken);
                 }
             }
         }

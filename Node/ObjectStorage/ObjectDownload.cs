@@ -29,16 +29,14 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
         CancellationToken cancellationToken
     )
     {
-        var found = await store.FindAsync(name, cancellationToken).ConfigureAwait(false)
+        var found = await store.FindAsync(name, cancellationToken)
             ?? throw new ObjectStoreException($"{store.Location.Describe(name)} does not exist");
         try
         {
             var file = new CountedFile(path, FileMode.CreateNew);
-            await using (file.ConfigureAwait(false))
+            await using (file)
             {
-                var checksum = await new ObjectDownload(store, name, found)
-                    .CopyToAsync(file, onProgress, cancellationToken)
-                    .ConfigureAwait(false);
+                var checksum = await new ObjectDownload(store, name, found).CopyToAsync(file, onProgress, cancellationToken);
                 if (found.Checksum is { } expected && checksum != expected)
                 {
                     throw new ObjectStoreException(
@@ -70,17 +68,17 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
                 var before = position;
                 try
                 {
-                    using var content = await store.OpenAsync(name, description.ETag, position, cancellationToken).ConfigureAwait(false);
+                    using var content = await store.OpenAsync(name, description.ETag, position, cancellationToken);
                     while (position < description.Bytes)
                     {
-                        var count = await ReadAsync(content, buffer, cancellationToken).ConfigureAwait(false);
+                        var count = await ReadAsync(content, buffer, cancellationToken);
                         if (count == 0)
                         {
                             throw new ObjectStoreException($"{store.Location}: the connection was closed", isTransient: true);
                         }
 
                         checksum.Append(buffer.AsSpan(0, count));
-                        await target.WriteAsync(buffer.AsMemory(0, count), cancellationToken).ConfigureAwait(false);
+                        await target.WriteAsync(buffer.AsMemory(0, count), cancellationToken);
                         position += count;
                         onProgress?.Invoke(position, description.Bytes);
                     }
@@ -93,7 +91,7 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
                         throw;
                     }
 
-                    await Task.Delay(_retryInterval, store.Time, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(_retryInterval, store.Time, cancellationToken);
                 }
             }
 
@@ -112,7 +110,7 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
         timeout.CancelAfter(store.Timeout);
         try
         {
-            return await content.ReadAsync(buffer.AsMemory(0, BufferBytes), timeout.Token).ConfigureAwait(false);
+            return await content.ReadAsync(buffer.AsMemory(0, BufferBytes), timeout.Token);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested && store.Translate(e) is { } translated)
         {

@@ -32,13 +32,13 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
     /// <exception cref="ObjectStoreException">The store failed.</exception>
     public async Task<IAsyncDisposable?> TryEnterAsync(CancellationToken cancellationToken)
     {
-        var current = await _store.ReadAsync(_name, cancellationToken).ConfigureAwait(false);
+        var current = await _store.ReadAsync(_name, cancellationToken);
         if (current is { } existing && !IsAvailable(existing.Content, existing.ETag))
         {
             return null;
         }
 
-        var eTag = await _store.TryWriteAsync(_name, Content(_holder), current?.ETag, cancellationToken).ConfigureAwait(false);
+        var eTag = await _store.TryWriteAsync(_name, Content(_holder), current?.ETag, cancellationToken);
         return eTag is null ? null : new Held(this, eTag);
     }
 
@@ -82,8 +82,8 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
         {
             using var deadline = _deadline;
             deadline.CancelAfter(_releaseTimeout);
-            await _end.CancelAsync().ConfigureAwait(false);
-            await _renewing.ConfigureAwait(false);
+            await _end.CancelAsync();
+            await _renewing;
             _end.Dispose();
             if (_eTag is null)
             {
@@ -92,7 +92,7 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
 
             try
             {
-                await _lock._store.TryWriteAsync(_lock._name, Content(Free), _eTag, deadline.Token).ConfigureAwait(false);
+                await _lock._store.TryWriteAsync(_lock._name, Content(Free), _eTag, deadline.Token);
             }
             catch (Exception e) when (e is ObjectStoreException or OperationCanceledException)
             {
@@ -106,12 +106,10 @@ internal sealed class ObjectLock(ObjectStore store, string name, string holder)
             {
                 while (_eTag is not null)
                 {
-                    await Task.Delay(_renewalInterval, _lock._store.Time, _end.Token).ConfigureAwait(false);
+                    await Task.Delay(_renewalInterval, _lock._store.Time, _end.Token);
                     try
                     {
-                        _eTag = await _lock
-                            ._store.TryWriteAsync(_lock._name, Content(_lock._holder), _eTag, _deadline.Token)
-                            .ConfigureAwait(false);
+                        _eTag = await _lock._store.TryWriteAsync(_lock._name, Content(_lock._holder), _eTag, _deadline.Token);
                     }
                     catch (ObjectStoreException)
                     {

@@ -13,8 +13,8 @@ internal sealed record StoreFeatures(bool HasConditionalWrites)
     {
         var name = $".distdb-check-{Guid.NewGuid():n}";
         var content = RandomNumberGenerator.GetBytes(4096);
-        await store.WriteAsync(name, content, cancellationToken).ConfigureAwait(false);
-        var stored = await store.ReadAsync(name, cancellationToken).ConfigureAwait(false);
+        await store.WriteAsync(name, content, cancellationToken);
+        var stored = await store.ReadAsync(name, cancellationToken);
         if (stored is not { } read || !read.Content.AsSpan().SequenceEqual(content))
         {
             throw new ObjectStoreException(
@@ -23,8 +23,8 @@ internal sealed record StoreFeatures(bool HasConditionalWrites)
             );
         }
 
-        var hasConditions = !await OverwritesAsync(null).ConfigureAwait(false) && !await OverwritesAsync("\"0\"").ConfigureAwait(false);
-        await store.DeleteAsync(name, cancellationToken).ConfigureAwait(false);
+        var hasConditions = !await OverwritesAsync(null) && !await OverwritesAsync("\"0\"");
+        await store.DeleteAsync(name, cancellationToken);
         return new(hasConditions);
 
         // Both conditions are false.
@@ -33,7 +33,7 @@ internal sealed record StoreFeatures(bool HasConditionalWrites)
             try
             {
                 var other = RandomNumberGenerator.GetBytes(16);
-                return await store.TryWriteAsync(name, other, eTag, cancellationToken).ConfigureAwait(false) is not null;
+                return await store.TryWriteAsync(name, other, eTag, cancellationToken) is not null;
             }
             catch (ObjectStoreException e) when (!e.IsTransient)
             {

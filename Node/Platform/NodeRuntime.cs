@@ -6,7 +6,7 @@ namespace DistDb.Node.Platform;
 /// <summary>
 /// A node's threads, tasks, clock, random numbers and disk syncs: everything but the network that can make two runs differ (ADR 43). This
 /// class uses the machine's. The simulator overrides it, so that a seed decides the order of all events. Thread safe.
-/// <para>Code that gets a runtime awaits without <c>ConfigureAwait(false)</c>, because the simulator schedules continuations through a
+/// <para>A node awaits without <c>ConfigureAwait(false)</c>, because the simulator schedules continuations through a
 /// <see cref="SynchronizationContext"/>. A node's own threads have none; an application's threads must leave theirs first.</para>
 /// </summary>
 /// <param name="time">The clock.</param>

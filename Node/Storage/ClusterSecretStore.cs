@@ -55,7 +55,7 @@ internal sealed partial class ClusterSecretStore(IReadOnlyList<byte[]> initial, 
         using var timer = new PeriodicTimer(_interval);
         try
         {
-            while (path is not null && await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+            while (path is not null && await timer.WaitForNextTickAsync(stoppingToken))
             {
                 Check();
             }

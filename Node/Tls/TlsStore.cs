@@ -42,7 +42,7 @@ internal sealed partial class TlsStore : BackgroundService
             {
                 Look();
                 WarnIfExpiring(DateTimeOffset.UtcNow);
-            } while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false));
+            } while (await timer.WaitForNextTickAsync(stoppingToken));
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
         {

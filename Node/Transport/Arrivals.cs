@@ -46,7 +46,7 @@ internal sealed class Arrivals(Socket listener, bool waitsForData) : IDisposable
     private static async Task WaitForDataAsync(Socket connection)
     {
         using var timeout = new CancellationTokenSource(_silenceMax);
-        await connection.ReceiveAsync(Memory<byte>.Empty, timeout.Token).ConfigureAwait(false);
+        await connection.ReceiveAsync(Memory<byte>.Empty, timeout.Token);
     }
 
     private async ValueTask<Socket> AcceptWithDataAsync(CancellationToken cancellationToken)
@@ -54,7 +54,7 @@ internal sealed class Arrivals(Socket listener, bool waitsForData) : IDisposable
         while (true)
         {
             var next = _next ??= listener.AcceptAsync(cancellationToken).AsTask();
-            var ready = await Task.WhenAny([.. _silent.Keys, next]).ConfigureAwait(false);
+            var ready = await Task.WhenAny([.. _silent.Keys, next]);
             if (ready != next)
             {
                 // After a timeout or an error too. The connection's next user finds that out.
@@ -67,7 +67,7 @@ internal sealed class Arrivals(Socket listener, bool waitsForData) : IDisposable
             }
 
             _next = null;
-            var accepted = await next.ConfigureAwait(false);
+            var accepted = await next;
             lock (_silent)
             {
                 if (

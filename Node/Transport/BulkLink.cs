@@ -33,9 +33,9 @@ internal sealed class BulkLink(
             string problem;
             try
             {
-                await _queue.Unsent.WaitToReadAsync(cancellationToken).ConfigureAwait(false);
-                using var connection = await connect(cancellationToken).ConfigureAwait(false);
-                problem = await ServeAsync(connection, cancellationToken).ConfigureAwait(false);
+                await _queue.Unsent.WaitToReadAsync(cancellationToken);
+                using var connection = await connect(cancellationToken);
+                problem = await ServeAsync(connection, cancellationToken);
             }
             catch (Exception e) when (IsConnectionFailure(e))
             {
@@ -70,13 +70,13 @@ internal sealed class BulkLink(
         using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var silent = WaitForSilenceAsync(over.Token);
         Task[] tasks = [silent, ReadReceiptsAsync(connection, over.Token), SendAllAsync(connection, over.Token)];
-        var first = await Task.WhenAny(tasks).ConfigureAwait(false);
-        await over.CancelAsync().ConfigureAwait(false);
+        var first = await Task.WhenAny(tasks);
+        await over.CancelAsync();
         connection.Close();
 
         // The other tasks fail as a consequence.
         await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await first.ConfigureAwait(false);
+        await first;
         return first == silent ? "the peer stopped responding" : "the peer closed the link";
     }
 
@@ -84,7 +84,7 @@ internal sealed class BulkLink(
     {
         while (true)
         {
-            await connection.SendAsync(await _queue.Unsent.ReadAsync(cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
+            await connection.SendAsync(await _queue.Unsent.ReadAsync(cancellationToken));
         }
     }
 
@@ -92,7 +92,7 @@ internal sealed class BulkLink(
     private async Task ReadReceiptsAsync(PeerConnection connection, CancellationToken cancellationToken)
     {
         var receipt = new byte[1];
-        while (await connection.ReadAsync(receipt, cancellationToken).ConfigureAwait(false) > 0)
+        while (await connection.ReadAsync(receipt, cancellationToken) > 0)
         {
             Volatile.Write(ref _silentTicks, 0);
             if (receipt[0] == PeerFrames.FrameReceipt)
@@ -108,7 +108,7 @@ internal sealed class BulkLink(
     {
         using var timer = new PeriodicTimer(options.BulkSilenceMax / SilenceTicks);
         Volatile.Write(ref _silentTicks, 0);
-        while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
+        while (await timer.WaitForNextTickAsync(cancellationToken))
         {
             _queue.ForgetDelivered();
             if (_queue.IsEmpty)

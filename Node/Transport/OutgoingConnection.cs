@@ -58,7 +58,7 @@ internal sealed class OutgoingConnection : IDisposable
     {
         try
         {
-            _ = await _connection.ReadAsync(new byte[1], cancellationToken).ConfigureAwait(false);
+            _ = await _connection.ReadAsync(new byte[1], cancellationToken);
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or ObjectDisposedException)
         {
@@ -74,11 +74,11 @@ internal sealed class OutgoingConnection : IDisposable
     /// </summary>
     public async Task FinishAsync(CancellationToken cancellationToken)
     {
-        await SendQueuedAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-        await _turn.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await SendQueuedAsync().WaitAsync(cancellationToken);
+        await _turn.WaitAsync(cancellationToken);
         try
         {
-            await _connection.ShutdownAsync(cancellationToken).ConfigureAwait(false);
+            await _connection.ShutdownAsync(cancellationToken);
         }
         finally
         {
@@ -110,7 +110,7 @@ internal sealed class OutgoingConnection : IDisposable
                 while (_queue.Reader.TryRead(out var message))
                 {
                     FillFrame(message);
-                    await _connection.SendAsync(_frame).ConfigureAwait(false);
+                    await _connection.SendAsync(_frame);
                     _frame = _frame.Capacity > PeerFrames.KeptBytesMax ? new() : _frame;
                 }
             }

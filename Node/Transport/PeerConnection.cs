@@ -31,12 +31,12 @@ internal sealed class PeerConnection(Socket socket, Stream stream, PeerHandshake
         for (; frame.BytesWritten - sent > PeerFrames.PartBytesMax; sent += PeerFrames.PartBytesMax)
         {
             Authenticate(frame, sent, PeerFrames.PartBytesMax);
-            await stream.WriteAsync(frame.Written.Slice(sent, PeerFrames.PartBytesMax)).ConfigureAwait(false);
+            await stream.WriteAsync(frame.Written.Slice(sent, PeerFrames.PartBytesMax));
         }
 
         Authenticate(frame, sent, frame.BytesWritten - sent);
         AddTag(frame);
-        await stream.WriteAsync(frame.Written[sent..]).ConfigureAwait(false);
+        await stream.WriteAsync(frame.Written[sent..]);
     }
 
     /// <summary>Reads bytes from the other node. Returns 0 when it has closed the connection.</summary>
@@ -48,7 +48,7 @@ internal sealed class PeerConnection(Socket socket, Stream stream, PeerHandshake
     {
         if (stream is SslStream tls)
         {
-            await tls.ShutdownAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+            await tls.ShutdownAsync().WaitAsync(cancellationToken);
         }
 
         socket.Shutdown(SocketShutdown.Send);

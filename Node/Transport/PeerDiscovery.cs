@@ -23,10 +23,7 @@ internal sealed partial class PeerDiscovery(PeerTransportOptions options, PeerDi
         {
             try
             {
-                directory.SetDiscovered(
-                    seed,
-                    directory.IsSearching ? await _resolver.ResolveAsync(seed, cancellationToken).ConfigureAwait(false) : []
-                );
+                directory.SetDiscovered(seed, directory.IsSearching ? await _resolver.ResolveAsync(seed, cancellationToken) : []);
             }
             catch (IOException e)
             {
@@ -36,7 +33,7 @@ internal sealed partial class PeerDiscovery(PeerTransportOptions options, PeerDi
                     LogUnresolved(seed.Host, e.Message);
                 }
             }
-        } while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false));
+        } while (await timer.WaitForNextTickAsync(cancellationToken));
     }
 
     [LoggerMessage(EventId = 306, Level = LogLevel.Warning, Message = "Cannot resolve {Name} to find other nodes: {Problem}. Retrying.")]

@@ -96,13 +96,13 @@ internal static class PeerFrames
     {
         buffer.Clear();
         var header = new byte[HeaderBytes];
-        if (await stream.ReadAtLeastAsync(header, HeaderBytes, throwOnEndOfStream: false, cancellationToken).ConfigureAwait(false) == 0)
+        if (await stream.ReadAtLeastAsync(header, HeaderBytes, throwOnEndOfStream: false, cancellationToken) == 0)
         {
             return false;
         }
 
         var length = ReadLength(header, HandshakeBytesMax);
-        await stream.ReadExactlyAsync(buffer.GetMemory()[..length], cancellationToken).ConfigureAwait(false);
+        await stream.ReadExactlyAsync(buffer.GetMemory()[..length], cancellationToken);
         buffer.Advance(length);
         return true;
     }

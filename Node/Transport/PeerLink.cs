@@ -108,11 +108,11 @@ internal sealed partial class PeerLink
         {
             try
             {
-                if (await ConnectAsync(Meet, dialling.Token).ConfigureAwait(false) is { } opened)
+                if (await ConnectAsync(Meet, dialling.Token) is { } opened)
                 {
                     using var connection = new OutgoingConnection(opened, _options);
                     delay = _options.ReconnectDelayMin;
-                    if (await ServeAsync(connection, cancellationToken).ConfigureAwait(false) is not { } problem)
+                    if (await ServeAsync(connection, cancellationToken) is not { } problem)
                     {
                         // Nothing has failed, so connect again immediately.
                         continue;
@@ -156,15 +156,15 @@ internal sealed partial class PeerLink
             // Add up to 50% random delay, so that nodes that lost each other at the same time do not keep reconnecting at the same time.
             var pause = delay * (1 + (Random.Shared.NextDouble() / 2));
             delay = TimeSpan.FromTicks(Math.Min(delay.Ticks * 2, _options.ReconnectDelayMax.Ticks));
-            if (await ConnectsWithinAsync(pause, dialling.Token).ConfigureAwait(false))
+            if (await ConnectsWithinAsync(pause, dialling.Token))
             {
                 // The peer may connect to other nodes before it accepts connections itself.
                 delay = _options.ReconnectDelayMin;
             }
         }
 
-        await dialling.CancelAsync().ConfigureAwait(false);
-        await ended.ConfigureAwait(false);
+        await dialling.CancelAsync();
+        await ended;
     }
 
     /// <summary>
@@ -176,7 +176,7 @@ internal sealed partial class PeerLink
         limit.CancelAfter(pause);
         try
         {
-            return await _knocks.Reader.ReadAsync(limit.Token).ConfigureAwait(false);
+            return await _knocks.Reader.ReadAsync(limit.Token);
         }
         catch (OperationCanceledException)
         {
@@ -187,7 +187,7 @@ internal sealed partial class PeerLink
     private async Task CancelAtEndAsync(CancellationTokenSource dialling)
     {
         await _ending.Task.WaitAsync(dialling.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await dialling.CancelAsync().ConfigureAwait(false);
+        await dialling.CancelAsync();
     }
 
     /// <summary>Checks the other node's identity. Returns this node's; null if the connection is not needed.</summary>
@@ -200,7 +200,6 @@ internal sealed partial class PeerLink
     /// <summary>Opens a bulk connection to the process that the first connection has reached.</summary>
     private async Task<PeerConnection> ConnectBulkAsync(PeerIdentity reached, CancellationToken cancellationToken) =>
         await ConnectAsync(peer => peer.IsSameProcess(reached) ? _directory.Self() with { IsBulk = true } : null, cancellationToken)
-            .ConfigureAwait(false)
         ?? throw new PeerRefusedException("another process responded");
 
     /// <summary>Connects to the other node and authenticates; null if the connection is not needed.</summary>
@@ -215,9 +214,9 @@ internal sealed partial class PeerLink
         try
         {
             TcpOptions.ConfigureLink(socket);
-            await socket.ConnectAsync(Address.Ip?.ToString() ?? Address.Url.IdnHost, Address.Url.Port, timeout.Token).ConfigureAwait(false);
-            stream = await OpenStreamAsync(socket, timeout.Token).ConfigureAwait(false);
-            if (await AuthenticateAsync(stream, meet, timeout.Token).ConfigureAwait(false) is { } handshake)
+            await socket.ConnectAsync(Address.Ip?.ToString() ?? Address.Url.IdnHost, Address.Url.Port, timeout.Token);
+            stream = await OpenStreamAsync(socket, timeout.Token);
+            if (await AuthenticateAsync(stream, meet, timeout.Token) is { } handshake)
             {
                 connection = new(socket, stream, handshake);
             }
@@ -240,8 +239,8 @@ internal sealed partial class PeerLink
         var usesTls = _hasTlsAfterAll || Address.Url.Scheme == Uri.UriSchemeHttps;
         var plain = new NetworkStream(socket, ownsSocket: true);
         var mode = new byte[] { usesTls ? PeerFrames.TlsGreeting : PeerFrames.PlainGreeting };
-        await plain.WriteAsync(mode, cancellationToken).ConfigureAwait(false);
-        if (await plain.ReadAsync(mode, cancellationToken).ConfigureAwait(false) == 0)
+        await plain.WriteAsync(mode, cancellationToken);
+        if (await plain.ReadAsync(mode, cancellationToken) == 0)
         {
             throw new PeerRefusedException(ClosedInHandshake);
         }
@@ -270,7 +269,7 @@ internal sealed partial class PeerLink
         var tls = new SslStream(plain);
         var options = _options.CreateTlsOptions();
         options.TargetHost = Address.Url.IdnHost;
-        await tls.AuthenticateAsClientAsync(options, cancellationToken).ConfigureAwait(false);
+        await tls.AuthenticateAsClientAsync(options, cancellationToken);
         return tls;
     }
 
@@ -284,14 +283,14 @@ internal sealed partial class PeerLink
         var handshake = new PeerHandshake(_options.GetSecrets());
         using var buffer = new FrameBuffer();
         const string OtherVersion = "the peer rejects this node's protocol version; run the same version on all nodes";
-        await ExchangeAsync(handshake.CreateHello(), OtherVersion).ConfigureAwait(false);
-        await ExchangeAsync(handshake.CreateResponse(buffer.Written), PeerHandshake.OtherSecret).ConfigureAwait(false);
+        await ExchangeAsync(handshake.CreateHello(), OtherVersion);
+        await ExchangeAsync(handshake.CreateResponse(buffer.Written), PeerHandshake.OtherSecret);
         if (meet(handshake.ReadIntroduction(buffer.Written)) is not { } self)
         {
             return null;
         }
 
-        await ExchangeAsync(handshake.Introduce(self), ClosedInHandshake).ConfigureAwait(false);
+        await ExchangeAsync(handshake.Introduce(self), ClosedInHandshake);
         var verdict = handshake.ReadVerdict(buffer.Written);
         if (verdict.Kind == PeerVerdictKind.Removed)
         {
@@ -303,8 +302,8 @@ internal sealed partial class PeerLink
         // An acceptor gives no reasons to a node that is not authenticated yet, but closes the connection.
         async Task ExchangeAsync(byte[] message, string reasonToClose)
         {
-            await PeerFrames.SendAsync(stream, message, cancellationToken).ConfigureAwait(false);
-            if (!await PeerFrames.ReceiveAsync(stream, buffer, cancellationToken).ConfigureAwait(false))
+            await PeerFrames.SendAsync(stream, message, cancellationToken);
+            if (!await PeerFrames.ReceiveAsync(stream, buffer, cancellationToken))
             {
                 throw new PeerRefusedException(reasonToClose);
             }
@@ -334,23 +333,23 @@ internal sealed partial class PeerLink
         var sendingBulk = bulk.RunAsync(over.Token);
         try
         {
-            await Task.WhenAny(closed, silent, outdated, sendingBulk, _ending.Task).ConfigureAwait(false);
-            if (IsEnded || (outdated.IsCompleted && await outdated.ConfigureAwait(false)))
+            await Task.WhenAny(closed, silent, outdated, sendingBulk, _ending.Task);
+            if (IsEnded || (outdated.IsCompleted && await outdated))
             {
                 _connection = null;
                 over.CancelAfter(_options.FarewellTimeout);
-                await connection.FinishAsync(over.Token).ConfigureAwait(false);
-                await closed.ConfigureAwait(false);
+                await connection.FinishAsync(over.Token);
+                await closed;
             }
         }
         finally
         {
-            await over.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(closed, silent, outdated, sendingBulk).ConfigureAwait(false);
+            await over.CancelAsync();
+            await Task.WhenAll(closed, silent, outdated, sendingBulk);
         }
 
-        return await outdated.ConfigureAwait(false) ? null
-            : await silent.ConfigureAwait(false) ? "the peer stopped responding"
+        return await outdated ? null
+            : await silent ? "the peer stopped responding"
             : "the peer closed the link";
     }
 
@@ -362,7 +361,7 @@ internal sealed partial class PeerLink
         {
             while (secret.AsSpan().SequenceEqual(_options.GetSecrets()[0]))
             {
-                await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);
+                await timer.WaitForNextTickAsync(cancellationToken);
             }
         }
         catch (OperationCanceledException)
@@ -386,7 +385,7 @@ internal sealed partial class PeerLink
         {
             while (silentTicks < SilenceTicks)
             {
-                await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);
+                await timer.WaitForNextTickAsync(cancellationToken);
                 var now = contact.SignCount;
                 hasSpoken |= now != heard;
                 silentTicks = now != heard || !hasSpoken ? 0 : silentTicks + 1;

@@ -85,15 +85,12 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
             var links = Parallel.ForEachAsync(
                 _directory.Started.ReadAllAsync(stoppingToken),
                 new ParallelOptions { MaxDegreeOfParallelism = int.MaxValue, CancellationToken = stoppingToken },
-                async (link, cancellationToken) => await link.RunAsync(cancellationToken).ConfigureAwait(false)
+                async (link, cancellationToken) => await link.RunAsync(cancellationToken)
             );
-            await foreach (
-                var ended in Task.WhenEach(links, new PeerDiscovery(_options, _directory, _logger).RunAsync(stoppingToken))
-                    .ConfigureAwait(false)
-            )
+            await foreach (var ended in Task.WhenEach(links, new PeerDiscovery(_options, _directory, _logger).RunAsync(stoppingToken)))
             {
                 // A failure stops the node immediately. A normal stop waits until the links are closed.
-                await (ended.IsCanceled ? links : ended).ConfigureAwait(false);
+                await (ended.IsCanceled ? links : ended);
             }
         }
         catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)

@@ -40,14 +40,12 @@ internal sealed class SeedResolver(IPEndPoint? server)
         // One failed query must not hide the nodes that the others find.
         var problem = "it has no records";
         List<HostAddress> hosts = [];
-        var targets = IsService(seed)
-            ? await TryAsync(FindTargetsAsync(seed, cancellationToken)).ConfigureAwait(false)
-            : [(seed.IdnHost, seed)];
+        var targets = IsService(seed) ? await TryAsync(FindTargetsAsync(seed, cancellationToken)) : [(seed.IdnHost, seed)];
         foreach (var (name, url) in targets.Take(HostsMax))
         {
             foreach (var family in (AddressFamily[])[AddressFamily.InterNetwork, AddressFamily.InterNetworkV6])
             {
-                var ips = await TryAsync(FindIpsAsync(name, family, cancellationToken)).ConfigureAwait(false);
+                var ips = await TryAsync(FindIpsAsync(name, family, cancellationToken));
                 hosts.AddRange(ips.Take(HostsMax - hosts.Count).Select(ip => new HostAddress(url, ip)));
             }
         }
@@ -58,7 +56,7 @@ internal sealed class SeedResolver(IPEndPoint? server)
         {
             try
             {
-                return await query.ConfigureAwait(false);
+                return await query;
             }
             catch (Exception e)
             {
@@ -89,7 +87,7 @@ internal sealed class SeedResolver(IPEndPoint? server)
 
     private async Task<(string Name, Uri Url)[]> FindTargetsAsync(Uri seed, CancellationToken cancellationToken)
     {
-        var response = await Client.QueryAsync(seed.IdnHost, QueryType.SRV, QueryClass.IN, cancellationToken).ConfigureAwait(false);
+        var response = await Client.QueryAsync(seed.IdnHost, QueryType.SRV, QueryClass.IN, cancellationToken);
         return
         [
             .. response
@@ -104,11 +102,11 @@ internal sealed class SeedResolver(IPEndPoint? server)
         if (server is null)
         {
             // The operating system also uses search domains and /etc/hosts.
-            return await Dns.GetHostAddressesAsync(name, family, cancellationToken).ConfigureAwait(false);
+            return await Dns.GetHostAddressesAsync(name, family, cancellationToken);
         }
 
         var type = family == AddressFamily.InterNetwork ? QueryType.A : QueryType.AAAA;
-        var response = await Client.QueryAsync(name, type, QueryClass.IN, cancellationToken).ConfigureAwait(false);
+        var response = await Client.QueryAsync(name, type, QueryClass.IN, cancellationToken);
         return [.. response.Answers.AddressRecords().Select(r => r.Address)];
     }
 }

@@ -72,7 +72,7 @@ internal sealed class SharedPort(Action<Socket> acceptPeer, IMemoryPoolFactory<b
                 Socket? connection = null;
                 try
                 {
-                    connection = await arrivals.AcceptAsync(cancellationToken).ConfigureAwait(false);
+                    connection = await arrivals.AcceptAsync(cancellationToken);
                     if (!IsFromPeer(connection))
                     {
                         connection.NoDelay = true;

@@ -80,7 +80,7 @@ internal sealed class BackupEndpoints(
     private Task<IResult> GetAsync(string database, HttpContext context) => TransferAsync(context, async folder =>
         {
             var (name, isStrong) = (ReadName(database), IsStrong(context.Request));
-            var (made, failure) = await backupMaker.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted).ConfigureAwait(false);
+            var (made, failure) = await backupMaker.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted);
             if (failure is not null || made.Count == 0)
             {
                 return Problem.ToResult(failure ?? DatabaseSet.NoSuchDatabase(name.Value));
@@ -88,28 +88,31 @@ internal sealed class BackupEndpoints(
 
             var path = DatabaseFile.PathIn(folder, name.Value);
             Describe(context.Response, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
-            await SendAsync(context, path).ConfigureAwait(false);
+            await SendAsync(context, path);
             return Results.Empty;
         });
 
     private Task<IResult> GetAllAsync(HttpContext context) => TransferAsync(context, async folder =>
         {
-            var (archive, failure) = await BackupWriter
-                .CollectAsync(backupMaker, IsStrong(context.Request), folder, context.RequestAborted)
-                .ConfigureAwait(false);
+            var (archive, failure) = await BackupWriter.CollectAsync(
+                backupMaker,
+                IsStrong(context.Request),
+                folder,
+                context.RequestAborted
+            );
             if (archive is null)
             {
                 return Problem.ToResult(failure!);
             }
 
             Describe(context.Response, TarType, BackupName.Of(archive.Databases[0]).ToString(), archive.Index);
-            await archive.WriteToAsync(context.Response.Body, context.RequestAborted).ConfigureAwait(false);
+            await archive.WriteToAsync(context.Response.Body, context.RequestAborted);
             return Results.Empty;
         });
 
     private async Task<IResult> ListAsync(HttpContext context, StoredBackups stored)
     {
-        var (backups, failure) = await stored.ListAsync(context.RequestAborted).ConfigureAwait(false);
+        var (backups, failure) = await stored.ListAsync(context.RequestAborted);
         var answers = backups
             .Reverse()
             .Select(b => new BackupAnswer(b.ToString(), b.MadeAt, b.Index, b.IsOfOtherCluster(topology.ClusterId)));
@@ -121,9 +124,11 @@ internal sealed class BackupEndpoints(
     private Task<IResult> RestoreStoredAsync(HttpContext context, StoredBackups stored) => TransferAsync(context, async folder =>
         {
             var started = Stopwatch.GetTimestamp();
-            var request = await JsonBody
-                .ReadAsync(context, ApiJsonContext.Default.RestoreRequest, """{"database": "earlier", "source": "main", "at": "last"}""")
-                .ConfigureAwait(false);
+            var request = await JsonBody.ReadAsync(
+                context,
+                ApiJsonContext.Default.RestoreRequest,
+                """{"database": "earlier", "source": "main", "at": "last"}"""
+            );
             var (name, source) = (ReadName(request.Database), ReadName(request.Source ?? request.Database));
             if (RefusalToRestore(name) is { } refusal)
             {
@@ -139,11 +144,9 @@ internal sealed class BackupEndpoints(
             }
 
             List<string> warnings = [];
-            var failure = await stored
-                .ExtractAsync(request.Backup, request.At, source.Value, folder, warnings, context.RequestAborted)
-                .ConfigureAwait(false);
+            var failure = await stored.ExtractAsync(request.Backup, request.At, source.Value, folder, warnings, context.RequestAborted);
             var file = new RestoredFile(DatabaseFile.PathIn(folder, source.Value), name, Replaces: false, ForeignKeys: null, warnings);
-            return failure is null ? await LoadAsync(file, started, context).ConfigureAwait(false) : Problem.ToResult(failure);
+            return failure is null ? await LoadAsync(file, started, context) : Problem.ToResult(failure);
         });
 
     private Task<IResult> RestoreAsync(string database, HttpContext context) => TransferAsync(context, async folder =>
@@ -160,10 +163,10 @@ internal sealed class BackupEndpoints(
             // During the upload, the name may be given to another tenant, whose data the file must not replace.
             var asOf = authority.CreationOf(name.Value) ?? monitor.View.LastLogIndex.Value;
             var path = Path.Combine(folder, "upload");
-            await ReceiveAsync(context, path).ConfigureAwait(false);
-            path = source is null ? path : await UnpackAsync(path, source, folder, context.RequestAborted).ConfigureAwait(false);
+            await ReceiveAsync(context, path);
+            path = source is null ? path : await UnpackAsync(path, source, folder, context.RequestAborted);
             var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : []) { AsOf = asOf };
-            return await LoadAsync(file, started, context).ConfigureAwait(false);
+            return await LoadAsync(file, started, context);
         });
 
     /// <summary>Why this node cannot restore a database now, or null.</summary>
@@ -180,7 +183,7 @@ internal sealed class BackupEndpoints(
         IReadOnlyList<string> listed;
         try
         {
-            listed = await BackupReader.ExtractAsync(tar, folder, name => name == database, cancellation).ConfigureAwait(false);
+            listed = await BackupReader.ExtractAsync(tar, folder, name => name == database, cancellation);
         }
         catch (InvalidDataException e)
         {
@@ -214,10 +217,9 @@ internal sealed class BackupEndpoints(
 
         if (
             await Task.Run(
-                    () => ImportedFile.Prepare(path, hasForeignKeys, local.Extensions, warnings, context.RequestAborted),
-                    context.RequestAborted
-                )
-                .ConfigureAwait(false) is
+                () => ImportedFile.Prepare(path, hasForeignKeys, local.Extensions, warnings, context.RequestAborted),
+                context.RequestAborted
+            ) is
             { } refusal
         )
         {
@@ -226,17 +228,15 @@ internal sealed class BackupEndpoints(
 
         var bytes = new FileInfo(path).Length;
         switch (
-            await loader
-                .LoadAsync(
-                    path,
-                    name.Value,
-                    replaces,
-                    foreignKeys,
-                    ClientAccess.Of(context).BeginChange(),
-                    file.AsOf,
-                    context.RequestAborted
-                )
-                .ConfigureAwait(false)
+            await loader.LoadAsync(
+                path,
+                name.Value,
+                replaces,
+                foreignKeys,
+                ClientAccess.Of(context).BeginChange(),
+                file.AsOf,
+                context.RequestAborted
+            )
         )
         {
             case WriteResult.Done { Index: var index }:
@@ -279,7 +279,7 @@ internal sealed class BackupEndpoints(
         try
         {
             Directory.CreateDirectory(folder);
-            return await handle(folder).ConfigureAwait(false);
+            return await handle(folder);
         }
         catch (Exception e)
             when (e is StorageFailedException or (IOException and not (BadHttpRequestException or ConnectionResetException))
@@ -306,8 +306,8 @@ internal sealed class BackupEndpoints(
 
         // RFC 9530. The client can check that the file is complete.
         context.Response.Headers[AnswerHeaders.Digest] =
-            $"sha-256=:{Convert.ToBase64String(await BackupWriter.HashAsync(path, context.RequestAborted).ConfigureAwait(false))}:";
-        await context.Response.SendFileAsync(path, context.RequestAborted).ConfigureAwait(false);
+            $"sha-256=:{Convert.ToBase64String(await BackupWriter.HashAsync(path, context.RequestAborted))}:";
+        await context.Response.SendFileAsync(path, context.RequestAborted);
     }
 
     /// <summary>Writes a request's body to a file.</summary>
@@ -316,8 +316,7 @@ internal sealed class BackupEndpoints(
     {
         // The general limit is for requests that are held in memory.
         context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
-        var file = new CountedFile(path, FileMode.CreateNew);
-        await using var _ = file.ConfigureAwait(false);
+        await using var file = new CountedFile(path, FileMode.CreateNew);
 
         // Checked before each piece, because a chunked body has no known length and the disk may fill up in the meantime.
         var piece = new byte[PieceBytes];
@@ -326,10 +325,8 @@ internal sealed class BackupEndpoints(
         do
         {
             ImportedFile.RequireRoom(Path.GetDirectoryName(path)!, Math.Max(context.Request.ContentLength ?? 0, arrived), arrived);
-            count = await context
-                .Request.Body.ReadAtLeastAsync(piece, piece.Length, throwOnEndOfStream: false, context.RequestAborted)
-                .ConfigureAwait(false);
-            await file.WriteAsync(piece.AsMemory(0, count), context.RequestAborted).ConfigureAwait(false);
+            count = await context.Request.Body.ReadAtLeastAsync(piece, piece.Length, throwOnEndOfStream: false, context.RequestAborted);
+            await file.WriteAsync(piece.AsMemory(0, count), context.RequestAborted);
             arrived += count;
             if (arrived % SyncBytes == 0)
             {

@@ -35,32 +35,30 @@ internal static class ClusterEndpoints
 
     private static async Task<IResult> PromoteAsync(HttpContext context, ClusterTopology topology, WriteService writes)
     {
-        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.PromoteRequest, """{"id": 2}""").ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.PromoteRequest, """{"id": 2}""");
         return Answer(
-            await writes
-                .SubmitAsync(new PromoteOperation(request.Id), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
-                .ConfigureAwait(false),
+            await writes.SubmitAsync(new PromoteOperation(request.Id), ClientAccess.Of(context).BeginChange(), context.RequestAborted),
             index => Results.Json(new PromoteAnswer(request.Id, index.Value, topology.Self.Value), ApiJsonContext.Default.PromoteAnswer)
         );
     }
 
     private static async Task<IResult> UpdateAsync(HttpContext context, MemberChanges memberChanges, StatusBuilder status)
     {
-        var request = await JsonBody
-            .ReadAsync(context, ApiJsonContext.Default.MemberRequest, """{"id": 2, "address": "http://127.0.0.1:9001"}""")
-            .ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(
+            context,
+            ApiJsonContext.Default.MemberRequest,
+            """{"id": 2, "address": "http://127.0.0.1:9001"}"""
+        );
         return
             Uri.TryCreate(request.Address, UriKind.Absolute, out var uri)
             && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps)
             ? Answer(
-                await memberChanges
-                    .MoveAsync(
-                        new(request.Id),
-                        uri.GetLeftPart(UriPartial.Authority),
-                        ClientAccess.Of(context).BeginChange(),
-                        context.RequestAborted
-                    )
-                    .ConfigureAwait(false),
+                await memberChanges.MoveAsync(
+                    new(request.Id),
+                    uri.GetLeftPart(UriPartial.Authority),
+                    ClientAccess.Of(context).BeginChange(),
+                    context.RequestAborted
+                ),
                 status
             )
             : Problem.ToResult(
@@ -81,24 +79,17 @@ internal static class ClusterEndpoints
     ) =>
         topology.Membership is var members && members.Find(new(id)) is null && !members.Removed.ContainsKey(new(id))
             ? Problem.ToResult(MembershipPolicy.NoSuchNode(new(id), topology.Membership))
-            : Answer(
-                await memberChanges
-                    .RemoveAsync(new(id), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
-                    .ConfigureAwait(false),
-                status
-            );
+            : Answer(await memberChanges.RemoveAsync(new(id), ClientAccess.Of(context).BeginChange(), context.RequestAborted), status);
 
     private static async Task<IResult> VerifyAsync(HttpContext context, OperatorVerifications verifications)
     {
-        var request = await JsonBody
-            .ReadAsync(context, ApiJsonContext.Default.VerifyRequest, """{"repair": true}""", ifEmpty: new())
-            .ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.VerifyRequest, """{"repair": true}""", ifEmpty: new());
         var (caller, aborted) = (ClientAccess.Of(context).Caller, context.RequestAborted);
         var running =
             request.Keep is null ? verifications.VerifyAsync(request.Repair, caller, aborted)
             : DatabaseName.TryParse(request.Keep, out var name) ? verifications.KeepAsync(name.Value, caller, aborted)
             : throw new RequestRejectedException(FailureCode.BadRequest, "\"keep\" must be the name of a database. Nothing was done.");
-        return await running.ConfigureAwait(false) switch
+        return await running switch
         {
             VerifyAnswer.Done { Result: var found } => Results.Json(
                 VerificationStatus.Of(found),
@@ -111,9 +102,7 @@ internal static class ClusterEndpoints
 
     private static async Task<IResult> ChangeSettingsAsync(HttpContext context, WriteService writes)
     {
-        var request = await JsonBody
-            .ReadAsync(context, ApiJsonContext.Default.SharedSettings, """{"schema_changes": "forward"}""")
-            .ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.SharedSettings, """{"schema_changes": "forward"}""");
         var policy = request.SchemaChanges switch
         {
             "master" => SchemaPolicy.Master,
@@ -124,9 +113,7 @@ internal static class ClusterEndpoints
             ),
         };
         return Answer(
-            await writes
-                .SubmitAsync(new SetSchemaPolicyOperation(policy), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
-                .ConfigureAwait(false),
+            await writes.SubmitAsync(new SetSchemaPolicyOperation(policy), ClientAccess.Of(context).BeginChange(), context.RequestAborted),
             _ => Results.Json(Settings(policy), ApiJsonContext.Default.SharedSettings)
         );
     }

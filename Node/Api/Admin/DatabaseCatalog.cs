@@ -67,8 +67,8 @@ internal sealed class DatabaseCatalog(
             long? bytes = null;
             try
             {
-                bytes = await ReadBytesAsync(name).ConfigureAwait(false);
-                if (bytes is not null && await ReadTablesAsync(name).ConfigureAwait(false) is { } tables)
+                bytes = await ReadBytesAsync(name);
+                if (bytes is not null && await ReadTablesAsync(name) is { } tables)
                 {
                     databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), local.FaultOf(name), tables));
                 }
@@ -86,10 +86,10 @@ internal sealed class DatabaseCatalog(
         async Task<List<TableAnswer>?> ReadTablesAsync(string database)
         {
             List<TableAnswer> tables = [];
-            var (rows, failure) = await QueryAsync(database, new(TablesSql, StatementParameters.None)).ConfigureAwait(false);
+            var (rows, failure) = await QueryAsync(database, new(TablesSql, StatementParameters.None));
             foreach (var row in rows)
             {
-                var table = await ReadTableAsync(database, row[0], row[1].Text).ConfigureAwait(false);
+                var table = await ReadTableAsync(database, row[0], row[1].Text);
                 if (table is not null)
                 {
                     tables.Add(table);
@@ -107,7 +107,7 @@ internal sealed class DatabaseCatalog(
         // Returns null if the database was dropped in the meantime.
         async Task<long?> ReadBytesAsync(string database)
         {
-            var (rows, failure) = await QueryAsync(database, new(BytesSql, StatementParameters.None)).ConfigureAwait(false);
+            var (rows, failure) = await QueryAsync(database, new(BytesSql, StatementParameters.None));
             return failure?.Code switch
             {
                 null => rows[0][0].Integer,
@@ -120,8 +120,7 @@ internal sealed class DatabaseCatalog(
         // make a common query fail.
         async Task<TableAnswer?> ReadTableAsync(string database, SqlValue name, string kind)
         {
-            var (rows, failure) = await QueryAsync(database, new(ColumnsSql, StatementParameters.FromPositional([name])))
-                .ConfigureAwait(false);
+            var (rows, failure) = await QueryAsync(database, new(ColumnsSql, StatementParameters.FromPositional([name])));
             return failure?.Code switch
             {
                 null when rows.Count == 0 => null,
@@ -144,7 +143,7 @@ internal sealed class DatabaseCatalog(
 
             // With a row limit, all rows are buffered.
             var limits = new ReadLimits(share.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            return await reads.QueryAsync(database, statement, default, limits, cancellationToken).ConfigureAwait(false) switch
+            return await reads.QueryAsync(database, statement, default, limits, cancellationToken) switch
             {
                 _ when !access.MayUse(database) => ([], DatabaseSet.NoSuchDatabase(database)),
                 QueryResult.Done { Rows: var all } => (all.Rows, null),

@@ -14,7 +14,7 @@ internal static class DatabasesEndpoint
         using var slot = gates.Requests.Enter(context);
         var memory = RequestBody.OpenMemory(context);
         var selection = DatabaseSelection.Of(context.Request);
-        var answer = await catalog.ReadAsync(selection, ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false);
+        var answer = await catalog.ReadAsync(selection, ClientAccess.Of(context), memory, context.RequestAborted);
         AnswerHeaders.Set(context.Response, new LogIndex(answer.Index), new NodeId(answer.Node));
         return Results.Json(answer, ApiJsonContext.Default.DatabasesAnswer);
     }

@@ -19,9 +19,7 @@ internal static partial class LogLevelEndpoint
 
     private static async Task<IResult> ChangeAsync(HttpContext context, LogLevels levels, ClusterTopology topology, ILoggerFactory loggers)
     {
-        var request = await JsonBody
-            .ReadAsync(context, ApiJsonContext.Default.LogLevelRequest, """{"level": "debug"}""")
-            .ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.LogLevelRequest, """{"level": "debug"}""");
         var level = LogLevels.Find(request.Level)
             ?? throw new RequestRejectedException(
                 FailureCode.BadRequest,

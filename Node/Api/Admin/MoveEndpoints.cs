@@ -27,7 +27,7 @@ internal static class MoveEndpoints
     private static async Task<IResult> GetAsync(string database, HttpContext context, ClusterTopology topology, DatabaseMoves moves)
     {
         var name = ReadName(database);
-        var (move, exists, failure) = await moves.ReadAsync(name, context.RequestAborted).ConfigureAwait(false);
+        var (move, exists, failure) = await moves.ReadAsync(name, context.RequestAborted);
         var state = move?.State switch
         {
             MoveState.Leaving => MoveAnswer.Leaving,
@@ -52,9 +52,9 @@ internal static class MoveEndpoints
     )
     {
         const string Example = """{"step": "cancel", "id": "0198c0de-0000-7000-8000-000000000000"}""";
-        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.MoveRequest, Example).ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.MoveRequest, Example);
         var name = ReadName(database);
-        var (id, result) = await (request is { Step: MoveRequest.Fence } ? FenceAsync() : SubmitAsync()).ConfigureAwait(false);
+        var (id, result) = await (request is { Step: MoveRequest.Fence } ? FenceAsync() : SubmitAsync());
         return result is WriteResult.Done { Index: var index }
             ? Results.Json(new MoveStepAnswer(id, index.Value), ApiJsonContext.Default.MoveStepAnswer)
             : Problem.ToResult(((WriteResult.NotDone)result).Failure);
@@ -86,7 +86,7 @@ internal static class MoveEndpoints
                 _ => throw Bad("\"step\" must be fence, cancel, commit, activate, delete or forget"),
             };
             var caller = ClientAccess.Of(context).BeginChange();
-            return (move, await writes.SubmitAsync(operation, caller, context.RequestAborted).ConfigureAwait(false));
+            return (move, await writes.SubmitAsync(operation, caller, context.RequestAborted));
         }
     }
 
@@ -95,13 +95,13 @@ internal static class MoveEndpoints
         {
             var (name, path) = (ReadName(database), Path.Combine(folder, "move"));
             var id = Guid.TryParse(context.Request.Query["id"], out var parsed) ? parsed : throw Bad("\"id\" must be the id of the move");
-            if (await moves.ExportAsync(name, id, path, context.RequestAborted).ConfigureAwait(false) is { } failure)
+            if (await moves.ExportAsync(name, id, path, context.RequestAborted) is { } failure)
             {
                 return Problem.ToResult(failure);
             }
 
             context.Response.ContentType = BackupEndpoints.SqliteType;
-            await BackupEndpoints.SendAsync(context, path).ConfigureAwait(false);
+            await BackupEndpoints.SendAsync(context, path);
             return Results.Empty;
         });
 
@@ -114,11 +114,15 @@ internal static class MoveEndpoints
                 return refusal;
             }
 
-            await BackupEndpoints.ReceiveAsync(context, path).ConfigureAwait(false);
+            await BackupEndpoints.ReceiveAsync(context, path);
             List<string> warnings = [];
-            var (tokens, failure) = await moves
-                .ImportAsync(name, path, ClientAccess.Of(context).BeginChange(), warnings, context.RequestAborted)
-                .ConfigureAwait(false);
+            var (tokens, failure) = await moves.ImportAsync(
+                name,
+                path,
+                ClientAccess.Of(context).BeginChange(),
+                warnings,
+                context.RequestAborted
+            );
             return failure is null
                 ? Results.Json(new ArrivalAnswer(tokens, warnings), ApiJsonContext.Default.ArrivalAnswer)
                 : Problem.ToResult(failure);

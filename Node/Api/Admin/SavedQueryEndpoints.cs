@@ -33,13 +33,11 @@ internal static class SavedQueryEndpoints
 
     private static async Task<IResult> SaveAsync(HttpContext context, ClusterTopology topology, WriteService writes)
     {
-        var request = await JsonBody
-            .ReadAsync(
-                context,
-                ApiJsonContext.Default.SavedQueryFields,
-                """{"name": "New users", "query": "SELECT * FROM users ORDER BY id DESC LIMIT 10", "database": "main"}"""
-            )
-            .ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(
+            context,
+            ApiJsonContext.Default.SavedQueryFields,
+            """{"name": "New users", "query": "SELECT * FROM users ORDER BY id DESC LIMIT 10", "database": "main"}"""
+        );
         if (
             request.Name is not { Length: > 0 and <= NameLengthMax } name
             || name.Any(char.IsControl)
@@ -58,7 +56,7 @@ internal static class SavedQueryEndpoints
         }
 
         var query = new SavedQuery(DatabaseOf(context, request.Database), name, request.Query);
-        return await ChangeAsync(context, topology, writes, new SaveQueryOperation(query), query.Database, name).ConfigureAwait(false);
+        return await ChangeAsync(context, topology, writes, new SaveQueryOperation(query), query.Database, name);
     }
 
     private static async Task<IResult> DeleteAsync(HttpContext context, ClusterTopology topology, WriteService writes)
@@ -74,7 +72,7 @@ internal static class SavedQueryEndpoints
         }
 
         var database = DatabaseOf(context, parameters["database"] is [{ } given] ? given : DatabaseName.Main.Value);
-        return await ChangeAsync(context, topology, writes, new DeleteQueryOperation(database, name), database, name).ConfigureAwait(false);
+        return await ChangeAsync(context, topology, writes, new DeleteQueryOperation(database, name), database, name);
     }
 
     private static async Task<IResult> ChangeAsync(
@@ -86,7 +84,7 @@ internal static class SavedQueryEndpoints
         string name
     ) =>
         ClusterEndpoints.Answer(
-            await writes.SubmitAsync(operation, ClientAccess.Of(context).BeginChange(), context.RequestAborted).ConfigureAwait(false),
+            await writes.SubmitAsync(operation, ClientAccess.Of(context).BeginChange(), context.RequestAborted),
             index =>
                 Results.Json(
                     new SavedQueryChangeAnswer(name, database, index.Value, topology.Self.Value),

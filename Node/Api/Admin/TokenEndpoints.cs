@@ -35,7 +35,7 @@ internal static partial class TokenEndpoints
     {
         var (others, missing) = ClusterPoll.IsLocal(context)
             ? ([], [])
-            : await poll.GetAsync(context, "/tokens", ApiJsonContext.Default.TokensAnswer).ConfigureAwait(false);
+            : await poll.GetAsync(context, "/tokens", ApiJsonContext.Default.TokensAnswer);
 
         // A node that is behind may list an earlier token with the same name.
         var elsewhere = others.SelectMany(other => other.Answer.Tokens).ToLookup(t => (t.Name, t.Created), t => t.LastUsed);
@@ -63,25 +63,22 @@ internal static partial class TokenEndpoints
         ILogger<AccessControl> logger
     )
     {
-        var request = await JsonBody
-            .ReadAsync(
-                context,
-                ApiJsonContext.Default.TokenRequest,
-                """{"name": "app", "role": "write", "databases": ["main"], "expires_in_s": 2592000}"""
-            )
-            .ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(
+            context,
+            ApiJsonContext.Default.TokenRequest,
+            """{"name": "app", "role": "write", "databases": ["main"], "expires_in_s": 2592000}"""
+        );
 
         // A client without a token can only create the first one.
         return await MakeAsync(
-                context,
-                directory,
-                local,
-                logger,
-                Check(request),
-                ClientAccess.Of(context).BeginChange(),
-                mustBeFirst: ClientAccess.Of(context).TokenName is null
-            )
-            .ConfigureAwait(false);
+            context,
+            directory,
+            local,
+            logger,
+            Check(request),
+            ClientAccess.Of(context).BeginChange(),
+            mustBeFirst: ClientAccess.Of(context).TokenName is null
+        );
     }
 
     private static async Task<IResult> InitAsync(
@@ -94,25 +91,23 @@ internal static partial class TokenEndpoints
         door.Mode switch
         {
             var mode when mode == AccessMode.Open || (LacksFirstToken(directory) && door.HasSecret(context.Request)) => await MakeAsync(
-                    context,
-                    directory,
-                    local,
-                    logger,
-                    new(FirstName, TokenRole.Admin, [], LifetimeMs: null),
-                    Caller.Node,
-                    mustBeFirst: true
-                )
-                .ConfigureAwait(false),
+                context,
+                directory,
+                local,
+                logger,
+                new(FirstName, TokenRole.Admin, [], LifetimeMs: null),
+                Caller.Node,
+                mustBeFirst: true
+            ),
             AccessMode.ByToken when door.HasSecret(context.Request) => await MakeAsync(
-                    context,
-                    directory,
-                    local,
-                    logger,
-                    new(RecoveryName(directory.Now), TokenRole.Admin, [], LifetimeMs: null),
-                    Caller.Node,
-                    mustBeFirst: false
-                )
-                .ConfigureAwait(false),
+                context,
+                directory,
+                local,
+                logger,
+                new(RecoveryName(directory.Now), TokenRole.Admin, [], LifetimeMs: null),
+                Caller.Node,
+                mustBeFirst: false
+            ),
             AccessMode.ByToken => Problem.ToResult(
                 new(
                     FailureCode.Conflict,
@@ -145,11 +140,7 @@ internal static partial class TokenEndpoints
         ILogger<AccessControl> logger
     )
     {
-        switch (
-            await directory
-                .ChangeAsync(new RevokeTokenOperation(name), ClientAccess.Of(context).BeginChange(), context.RequestAborted)
-                .ConfigureAwait(false)
-        )
+        switch (await directory.ChangeAsync(new RevokeTokenOperation(name), ClientAccess.Of(context).BeginChange(), context.RequestAborted))
         {
             case WriteResult.Done { Index: var index }:
                 var by = ByWhom(context);
@@ -193,7 +184,7 @@ internal static partial class TokenEndpoints
             BearerToken.HashOf(token),
             mustBeFirst
         );
-        switch (await directory.ChangeAsync(operation, caller, context.RequestAborted).ConfigureAwait(false))
+        switch (await directory.ChangeAsync(operation, caller, context.RequestAborted))
         {
             case WriteResult.Done:
                 var by = ByWhom(context);

@@ -65,8 +65,8 @@ internal sealed class CallEndpoint(
             KeepAliveInterval = _pingInterval,
             KeepAliveTimeout = _pongTimeout,
         };
-        using var socket = await context.WebSockets.AcceptWebSocketAsync(options).ConfigureAwait(false);
+        using var socket = await context.WebSockets.AcceptWebSocketAsync(options);
         var client = new ConnectedClient(authority, directory, accessControl, access, BearerToken.Of(context.Request));
-        await new CallSocket(socket, this, client).RunAsync(connections.Closing).ConfigureAwait(false);
+        await new CallSocket(socket, this, client).RunAsync(connections.Closing);
     }
 }

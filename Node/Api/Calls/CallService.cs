@@ -67,7 +67,7 @@ internal sealed partial class CallService(
                     CallKind.Continue or CallKind.Commit or CallKind.Rollback => ContinueAsync(call, running, output),
                     _ => QueryAsync(call, running, output),
                 }
-            ).ConfigureAwait(false);
+            );
         }
         catch (OperationCanceledException) when (running.Refusal is not null || running.Stopped.IsCancellationRequested)
         {
@@ -134,13 +134,11 @@ internal sealed partial class CallService(
     private async Task<CallError?> QueryAsync(Call call, RunningCall running, ICallOutput output)
     {
         var request = CallRequests.ToQuery(call);
-        var outcome = await queries.RunAsync(request, running.Access, running.Memory, running.Stopped).ConfigureAwait(false);
+        var outcome = await queries.RunAsync(request, running.Access, running.Memory, running.Stopped);
         if (outcome is QueryOutcome.Read read)
         {
             var first = new Answer([ResultOf(rowsAffected: null, read.First)], read.Index.Value) { HasMoreRows = read.Rest is not null };
-            return await (
-                read.Rest is null ? SendAsync(first, running, output) : StreamAsync(first, read.Rest, running, output)
-            ).ConfigureAwait(false);
+            return await (read.Rest is null ? SendAsync(first, running, output) : StreamAsync(first, read.Rest, running, output));
         }
 
         var result = ((QueryOutcome.Ended)outcome).Result;
@@ -157,7 +155,7 @@ internal sealed partial class CallService(
             Counters = StatementResult.CountersAfter(results),
             IsTentative = result is WriteResult.Tentative,
         };
-        return await SendAsync(answer, running, output).ConfigureAwait(false);
+        return await SendAsync(answer, running, output);
     }
 
     /// <summary>
@@ -172,18 +170,18 @@ internal sealed partial class CallService(
             try
             {
                 running.Check();
-                await output.SendAsync(WithOrigin(first), rest.Stopped).ConfigureAwait(false);
+                await output.SendAsync(WithOrigin(first), rest.Stopped);
 
                 // The current thread has other calls to begin, or is that of the application.
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-                var batch = await rest.NextAsync(rows).ConfigureAwait(false);
+                var batch = await rest.NextAsync(rows);
                 while (!batch.IsLast)
                 {
                     running.Check();
-                    await output.SendAsync(rows.Written, isLast: false, rest.Stopped).ConfigureAwait(false);
-                    await running.SpendAsync(rows.BytesWritten, rest.Stopped).ConfigureAwait(false);
+                    await output.SendAsync(rows.Written, isLast: false, rest.Stopped);
+                    await running.SpendAsync(rows.BytesWritten, rest.Stopped);
                     rows.Clear();
-                    batch = await rest.NextAsync(rows).ConfigureAwait(false);
+                    batch = await rest.NextAsync(rows);
                 }
 
                 if (batch.Failure is { } failure)
@@ -193,24 +191,24 @@ internal sealed partial class CallService(
             }
             catch (OperationCanceledException) when (rest.Stopped.IsCancellationRequested && !running.Stopped.IsCancellationRequested)
             {
-                return ErrorOf((await rest.NextAsync().ConfigureAwait(false)).Failure!, running);
+                return ErrorOf((await rest.NextAsync()).Failure!, running);
             }
         }
 
         running.Check();
-        await output.SendAsync(rows.Written, isLast: true, running.Stopped).ConfigureAwait(false);
+        await output.SendAsync(rows.Written, isLast: true, running.Stopped);
         return null;
     }
 
     private async Task<CallError?> BeginAsync(Call call, RunningCall running, ICallOutput output)
     {
         var steps = CallRequests.ToSteps(call);
-        var (kept, id) = await transactions.BeginAsync(steps, running.Access, running.Stopped).ConfigureAwait(false);
+        var (kept, id) = await transactions.BeginAsync(steps, running.Access, running.Stopped);
         try
         {
-            var outcome = await transactions.RunAsync(kept, steps, running.Access, running.Memory, running.Stopped).ConfigureAwait(false);
+            var outcome = await transactions.RunAsync(kept, steps, running.Access, running.Memory, running.Stopped);
             running.Stopped.ThrowIfCancellationRequested();
-            return await SendAsync(outcome, id, running, output).ConfigureAwait(false);
+            return await SendAsync(outcome, id, running, output);
         }
         catch
         {
@@ -224,12 +222,12 @@ internal sealed partial class CallService(
         var (id, steps) = (transactions.ReadId(call.Transaction ?? ""), CallRequests.ToSteps(call));
         if (id.Node != topology.Self)
         {
-            return await ForwardAsync(call, id, steps, running, output).ConfigureAwait(false);
+            return await ForwardAsync(call, id, steps, running, output);
         }
 
         (var kept, steps) = transactions.Find(id, call.Via, steps, running.Access);
-        var outcome = await transactions.RunAsync(kept, steps, running.Access, running.Memory, running.Stopped).ConfigureAwait(false);
-        return await SendAsync(outcome, begun: null, running, output).ConfigureAwait(false);
+        var outcome = await transactions.RunAsync(kept, steps, running.Access, running.Memory, running.Stopped);
+        return await SendAsync(outcome, begun: null, running, output);
     }
 
     private async Task<CallError?> ForwardAsync(Call call, StreamId id, TransactionSteps steps, RunningCall running, ICallOutput output)
@@ -239,28 +237,27 @@ internal sealed partial class CallService(
         var forwarded = call with { Via = transactions.ViaFor(id) };
         try
         {
-            if (await TryForwardAsync().ConfigureAwait(false) is { } answer)
+            if (await TryForwardAsync() is { } answer)
             {
-                return await SendAsync(answer, running, output).ConfigureAwait(false);
+                return await SendAsync(answer, running, output);
             }
         }
         catch (NodeFailure e)
         {
-            return e.Error ?? await LoseAsync($"The transaction belongs to node {id.Node}, and {e.Message}").ConfigureAwait(false);
+            return e.Error ?? await LoseAsync($"The transaction belongs to node {id.Node}, and {e.Message}");
         }
 
         try
         {
             var rollback = forwarded with { Kind = CallKind.Rollback, Statements = [] };
-            _ = await proxy.ForwardAsync(rollback, id.Node, running.ShownToken, running.Stopped).ConfigureAwait(false);
+            _ = await proxy.ForwardAsync(rollback, id.Node, running.ShownToken, running.Stopped);
         }
         catch (NodeFailure)
         {
             // The idle limit ends the transaction instead. This error would tell the client that its executed statements were not.
         }
 
-        return await LoseAsync($"The transaction belongs to node {id.Node}, and node {topology.Self} has no room to pass its result on.")
-            .ConfigureAwait(false);
+        return await LoseAsync($"The transaction belongs to node {id.Node}, and node {topology.Self} has no room to pass its result on.");
 
         Task<CallError?> LoseAsync(string why) => SendAsync(TransactionOutcome.WithoutOwner(steps, why), begun: null, running, output);
 
@@ -269,7 +266,7 @@ internal sealed partial class CallService(
         {
             try
             {
-                var answer = await proxy.ForwardAsync(forwarded, id.Node, running.ShownToken, running.Stopped).ConfigureAwait(false);
+                var answer = await proxy.ForwardAsync(forwarded, id.Node, running.ShownToken, running.Stopped);
                 return running.Memory.TryGrowForRead(answer.Results.Sum(BytesOf)) ? answer : null;
             }
             catch (NodeFailure e) when (e.InnerException is InvalidDataException)
@@ -301,7 +298,7 @@ internal sealed partial class CallService(
     private async Task<CallError?> SendAsync(Answer answer, RunningCall running, ICallOutput output)
     {
         running.Check();
-        await output.SendAsync(WithOrigin(answer), running.Stopped).ConfigureAwait(false);
+        await output.SendAsync(WithOrigin(answer), running.Stopped);
         return null;
     }
 

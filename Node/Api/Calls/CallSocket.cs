@@ -49,7 +49,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
         var watching = WatchAsync(timer);
         try
         {
-            await FrameReader.RunAsync(socket, this).ConfigureAwait(false);
+            await FrameReader.RunAsync(socket, this);
         }
         catch (InvalidDataException e)
         {
@@ -71,7 +71,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
             timer.Dispose();
         }
 
-        await Task.WhenAll(watching, Writer.CloseAsync(_fault)).ConfigureAwait(false);
+        await Task.WhenAll(watching, Writer.CloseAsync(_fault));
     }
 
     /// <summary>Closes the connection because of a malformed frame. Thread safe.</summary>
@@ -138,7 +138,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
         {
             // Errors do not wait for room. So a client that sends calls, but reads nothing, must be stopped here.
             Interlocked.Exchange(ref _group, null)?.Disperse();
-            await Writer.WriteAsync(FrameKind.Alive, 0, default, CancellationToken.None).ConfigureAwait(false);
+            await Writer.WriteAsync(FrameKind.Alive, 0, default, CancellationToken.None);
             Writer.Flush();
         }
     }
@@ -182,7 +182,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
     private async Task WatchAsync(PeriodicTimer timer)
     {
         var (idleTicks, closingTicks, rejectedTicks) = (0, 0, 0);
-        while (await timer.WaitForNextTickAsync().ConfigureAwait(false))
+        while (await timer.WaitForNextTickAsync())
         {
             var isSending = !Writer.IsIdle;
             var isBusy = Interlocked.Exchange(ref _hadCalls, false) | CallCount > 0 | isSending;

@@ -100,7 +100,7 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
             _ = Interlocked.Exchange(ref _granted, granted);
             if (Volatile.Read(ref _creditBytes) <= 0)
             {
-                await granted.Task.WaitAsync(cancellation).ConfigureAwait(false);
+                await granted.Task.WaitAsync(cancellation);
             }
         }
     }

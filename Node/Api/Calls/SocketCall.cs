@@ -123,7 +123,7 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
 
         async ValueTask SendReservedAsync()
         {
-            await SendAsync(FrameKind.Answer, message.Written, cancellation).ConfigureAwait(false);
+            await SendAsync(FrameKind.Answer, message.Written, cancellation);
             running.Memory.Shrink(message.Capacity);
         }
     }
@@ -141,7 +141,7 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
     {
         try
         {
-            await socket.Calls.ServeAsync(_call!, running, this).ConfigureAwait(false);
+            await socket.Calls.ServeAsync(_call!, running, this);
         }
         finally
         {
@@ -151,7 +151,7 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
 
     private async ValueTask SendAsync(FrameKind kind, ReadOnlyMemory<byte> message, CancellationToken cancellation)
     {
-        await socket.Writer.WriteAsync(kind, number, message, cancellation).ConfigureAwait(false);
+        await socket.Writer.WriteAsync(kind, number, message, cancellation);
         Flush();
     }
 

@@ -27,18 +27,18 @@ internal static class ChangeJson
             }
 
             json.WritePropertyName("sql"u8);
-            await output.WriteAsync(change.Sql).ConfigureAwait(false);
+            await output.WriteAsync(change.Sql);
         }
         else
         {
             json.WriteString("table"u8, change.Table);
-            await WriteAsync(output, "key", change.Key).ConfigureAwait(false);
-            await WriteAsync(output, "old_key", change.OldKey).ConfigureAwait(false);
-            await WriteAsync(output, "values", change.Values).ConfigureAwait(false);
+            await WriteAsync(output, "key", change.Key);
+            await WriteAsync(output, "old_key", change.OldKey);
+            await WriteAsync(output, "values", change.Values);
         }
 
         json.WriteEndObject();
-        await output.SendIfFullAsync().ConfigureAwait(false);
+        await output.SendIfFullAsync();
     }
 
     private static async ValueTask WriteAsync(JsonOutput output, string name, IReadOnlyList<(string Name, SqlValue Value)>? values)
@@ -53,7 +53,7 @@ internal static class ChangeJson
         foreach (var (column, value) in values)
         {
             json.WritePropertyName(column);
-            await output.WriteAsync(value, ValueFormat.Plain).ConfigureAwait(false);
+            await output.WriteAsync(value, ValueFormat.Plain);
         }
 
         json.WriteEndObject();

@@ -49,7 +49,7 @@ internal static class ChangesEndpoint
         {
             var request = ChangesRequest.Read(context.Request);
             ClientAccess.Of(context).Require(request.Database);
-            await new Follower(context, topology, authority, changes, offline, budget, request, end.Token).RunAsync().ConfigureAwait(false);
+            await new Follower(context, topology, authority, changes, offline, budget, request, end.Token).RunAsync();
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
@@ -87,10 +87,10 @@ internal static class ChangesEndpoint
         public async Task RunAsync()
         {
             // Each step is a call of its own, so that no variable keeps its changes after their memory is released.
-            var goesOn = await BeginAsync().ConfigureAwait(false);
+            var goesOn = await BeginAsync();
             while (goesOn)
             {
-                goesOn = await FollowAsync().ConfigureAwait(false);
+                goesOn = await FollowAsync();
             }
         }
 
@@ -98,53 +98,53 @@ internal static class ChangesEndpoint
         private async Task<bool> BeginAsync()
         {
             var isFromNow = request.From is null;
-            if ((await changes.AdmitAsync(_database, end).ConfigureAwait(false) ?? authority.CheckMove(_database)) is { } refusal)
+            if ((await changes.AdmitAsync(_database, end) ?? authority.CheckMove(_database)) is { } refusal)
             {
-                await Problem.AnswerAsync(context, refusal).ConfigureAwait(false);
+                await Problem.AnswerAsync(context, refusal);
                 return false;
             }
 
             if (topology.ClusterId == Guid.Empty)
             {
                 const string Detail = "This node does not know its cluster yet. Try again in a moment, or use another node.";
-                await Problem.AnswerAsync(context, new Failure(FailureCode.NotReady, Detail)).ConfigureAwait(false);
+                await Problem.AnswerAsync(context, new Failure(FailureCode.NotReady, Detail));
                 return false;
             }
 
             _cluster = FeedId.ClusterOf(topology.ClusterId);
             _position = request.From?.Position ?? new(changes.EndOf(_database).Value);
-            if ((FindOtherCluster() ?? await changes.FindBeyondLogAsync(_position, end).ConfigureAwait(false)) is { } foreign)
+            if ((FindOtherCluster() ?? await changes.FindBeyondLogAsync(_position, end)) is { } foreign)
             {
-                await RefuseAsync(foreign.Failure, foreign.Oldest).ConfigureAwait(false);
+                await RefuseAsync(foreign.Failure, foreign.Oldest);
                 return false;
             }
 
             // A node that is behind knows neither the newest changes nor which old ones were deleted.
             var reached = changes.WaitForAsync(_database, new(_position.Index), end);
-            if (await IsDoneAsync(reached, _timeout).ConfigureAwait(false))
+            if (await IsDoneAsync(reached, _timeout))
             {
                 var next = changes.NextChanges(_database);
-                switch (await ReadAsync().ConfigureAwait(false))
+                switch (await ReadAsync())
                 {
                     case ChangesResult.Read { Pieces: var pieces }:
-                        await StartAsync(isFromNow).ConfigureAwait(false);
-                        return await SendAsync(pieces, next).ConfigureAwait(false);
+                        await StartAsync(isFromNow);
+                        return await SendAsync(pieces, next);
                     case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
-                        await RefuseAsync(failure, oldest).ConfigureAwait(false);
+                        await RefuseAsync(failure, oldest);
                         break;
                     case ChangesResult.NoDatabase { Failure: var failure }:
-                        await Problem.AnswerAsync(context, failure).ConfigureAwait(false);
+                        await Problem.AnswerAsync(context, failure);
                         break;
                     case ChangesResult.NotDone { Failure: var failure }:
-                        await Problem.AnswerAsync(context, failure).ConfigureAwait(false);
+                        await Problem.AnswerAsync(context, failure);
                         break;
                 }
 
                 return false;
             }
 
-            await StartAsync(isFromNow).ConfigureAwait(false);
-            await WaitAsync(reached, "waiting").ConfigureAwait(false);
+            await StartAsync(isFromNow);
+            await WaitAsync(reached, "waiting");
             return true;
         }
 
@@ -166,27 +166,26 @@ internal static class ChangesEndpoint
         {
             // Before reading the changes, so that none are missed.
             var next = changes.NextChanges(_database);
-            switch (await ReadAsync().ConfigureAwait(false))
+            switch (await ReadAsync())
             {
                 case ChangesResult.Read { Pieces: var pieces }:
-                    return await SendAsync(pieces, next).ConfigureAwait(false);
+                    return await SendAsync(pieces, next);
                 case ChangesResult.Gone { Failure: var failure, Oldest: var oldest }:
                     await SendEventAsync("gone", json =>
-                        {
-                            json.WriteString("code"u8, Problem.Of(failure.Code).Code);
-                            json.WriteString("detail"u8, failure.Detail);
-                            json.WriteNumber("oldest"u8, oldest);
-                        })
-                        .ConfigureAwait(false);
+                    {
+                        json.WriteString("code"u8, Problem.Of(failure.Code).Code);
+                        json.WriteString("detail"u8, failure.Detail);
+                        json.WriteNumber("oldest"u8, oldest);
+                    });
                     return false;
                 case ChangesResult.NotDone { Failure: { Code: FailureCode.Moved } moved }:
-                    await SendEventAsync("moved", json => json.WriteString("address"u8, moved.Address)).ConfigureAwait(false);
+                    await SendEventAsync("moved", json => json.WriteString("address"u8, moved.Address));
                     return false;
                 case ChangesResult.NoDatabase:
-                    await SendEventAsync("dropped", _ => { }).ConfigureAwait(false);
+                    await SendEventAsync("dropped", _ => { });
                     return false;
                 case ChangesResult.NotDone { Failure: var failure }:
-                    await CommentAsync(failure.Detail).ConfigureAwait(false);
+                    await CommentAsync(failure.Detail);
                     return false;
                 case var result:
                     throw new UnreachableException(result.GetType().Name);
@@ -200,7 +199,7 @@ internal static class ChangesEndpoint
         private async Task<ChangesResult> ReadAsync()
         {
             _asOf ??= authority.CreationOf(_database);
-            var result = await changes.ReadChangesAsync(_database, _position, end).ConfigureAwait(false);
+            var result = await changes.ReadChangesAsync(_database, _position, end);
             if (authority.Check(ClientAccess.Of(context).Caller, _database, _asOf) is { } refusal)
             {
                 // A drop also ends the tokens for its database, and a slow client may see the next one with its name.
@@ -233,23 +232,23 @@ internal static class ChangesEndpoint
         {
             if (pieces.Count == 0)
             {
-                await WaitAsync(next, "no new changes").ConfigureAwait(false);
+                await WaitAsync(next, "no new changes");
                 return true;
             }
 
             using var memory = budget.Open(ClientAccess.Of(context).Share);
             if (!memory.TryGrowForRead(pieces.Sum(p => (long)p.Bytes.Length)))
             {
-                await CommentAsync("This node has reached its memory limit for requests (--request-memory).").ConfigureAwait(false);
+                await CommentAsync("This node has reached its memory limit for requests (--request-memory).");
                 return false;
             }
 
             foreach (var piece in pieces)
             {
-                await SendAsync(piece).ConfigureAwait(false);
+                await SendAsync(piece);
             }
 
-            await _body.FlushAsync(end).ConfigureAwait(false);
+            await _body.FlushAsync(end);
             return true;
         }
 
@@ -282,7 +281,7 @@ internal static class ChangesEndpoint
             json.WriteStartArray("changes"u8);
             foreach (var change in changes.Where(request.Wants))
             {
-                await ChangeJson.WriteAsync(output, change).ConfigureAwait(false);
+                await ChangeJson.WriteAsync(output, change);
             }
 
             json.WriteEndArray();
@@ -295,9 +294,9 @@ internal static class ChangesEndpoint
         /// <param name="comment">The text of the heartbeats.</param>
         private async Task WaitAsync(Task next, string comment)
         {
-            for (var beatAt = Stopwatch.GetTimestamp(); !await IsDoneAsync(next, _connectionCheck).ConfigureAwait(false); )
+            for (var beatAt = Stopwatch.GetTimestamp(); !await IsDoneAsync(next, _connectionCheck); )
             {
-                await ReportConnectionAsync().ConfigureAwait(false);
+                await ReportConnectionAsync();
                 if (Stopwatch.GetElapsedTime(beatAt) < _heartbeat - _connectionCheck)
                 {
                     continue;
@@ -307,15 +306,15 @@ internal static class ChangesEndpoint
                 if (_sent != _position)
                 {
                     SendPosition();
-                    await _body.FlushAsync(end).ConfigureAwait(false);
+                    await _body.FlushAsync(end);
                 }
                 else
                 {
-                    await CommentAsync(comment).ConfigureAwait(false);
+                    await CommentAsync(comment);
                 }
             }
 
-            await ReportConnectionAsync().ConfigureAwait(false);
+            await ReportConnectionAsync();
         }
 
         /// <summary>Without these events, a client could not tell a node that is cut off from a database that is not written.</summary>
@@ -325,9 +324,8 @@ internal static class ChangesEndpoint
             {
                 _isDisconnected = !_isDisconnected;
                 await SendEventAsync(_isDisconnected ? "disconnected" : "connected", json =>
-                        json.WriteNumber("node"u8, topology.Self.Value)
-                    )
-                    .ConfigureAwait(false);
+                    json.WriteNumber("node"u8, topology.Self.Value)
+                );
             }
         }
 
@@ -348,13 +346,13 @@ internal static class ChangesEndpoint
             }
 
             NoteSent();
-            await _body.FlushAsync(end).ConfigureAwait(false);
+            await _body.FlushAsync(end);
         }
 
         private async Task SendEventAsync(string name, Action<Utf8JsonWriter> write)
         {
             Event(name, write);
-            await _body.FlushAsync(end).ConfigureAwait(false);
+            await _body.FlushAsync(end);
         }
 
         private void Event(string name, Action<Utf8JsonWriter> write)
@@ -383,7 +381,7 @@ internal static class ChangesEndpoint
         private async Task CommentAsync(string text)
         {
             Write($": {text}\n\n");
-            await _body.FlushAsync(end).ConfigureAwait(false);
+            await _body.FlushAsync(end);
         }
 
         private void Write(string text) => Encoding.UTF8.GetBytes(text, _body);
@@ -397,7 +395,7 @@ internal static class ChangesEndpoint
             end.ThrowIfCancellationRequested();
             if (task.IsCompleted)
             {
-                await task.ConfigureAwait(false);
+                await task;
                 return true;
             }
 

@@ -55,7 +55,7 @@ internal sealed class HranaBackend(
             Caller = request.Access.Caller,
             AsOf = asOf,
         };
-        var result = await reads.QueryAsync(database, statement, default, limits, request.Cancellation).ConfigureAwait(false);
+        var result = await reads.QueryAsync(database, statement, default, limits, request.Cancellation);
         if (result is QueryResult.Done)
         {
             recorder.Add(request.Client, request.Access.TokenName, database, statement.Sql);

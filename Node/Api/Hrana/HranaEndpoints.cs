@@ -105,7 +105,7 @@ internal static class HranaEndpoints
             }
             else if (baton.Kept is { Node: var owner })
             {
-                if (await proxy.ForwardAsync(context, owner, bytes).ConfigureAwait(false) is not { } unanswered)
+                if (await proxy.ForwardAsync(context, owner, bytes) is not { } unanswered)
                 {
                     return;
                 }
@@ -125,10 +125,10 @@ internal static class HranaEndpoints
             using var exchange = new Exchange(context, body, stream, request, seal);
             if (kept is null && baton.Transaction == SessionState.InTransaction)
             {
-                await stream.FindEarlierCommitAsync(request).ConfigureAwait(false);
+                await stream.FindEarlierCommitAsync(request);
             }
 
-            await run(exchange).ConfigureAwait(false);
+            await run(exchange);
         });
 
     /// <summary>Reads the body of a request within the node's limits, and continues as <see cref="HandleAsync"/>.</summary>
@@ -137,8 +137,8 @@ internal static class HranaEndpoints
         context.Features.Set<RequestErrors.Writer>(RefuseAsync);
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var bytes = await RequestBody.ReadAsync(context, timeout, memory, body => body.ToArray()).ConfigureAwait(false);
-        await HandleAsync(context, bytes, memory, handle).ConfigureAwait(false);
+        var bytes = await RequestBody.ReadAsync(context, timeout, memory, body => body.ToArray());
+        await HandleAsync(context, bytes, memory, handle);
     }
 
     /// <summary>Parses a body, checks the client's access to the database, and calls a handler. Errors get Hrana's format.</summary>
@@ -150,11 +150,11 @@ internal static class HranaEndpoints
             using var document = HranaJson.Parse(bytes);
             var (database, request) = (DatabaseOf(context), HranaRequest.Of(context, memory));
             request.Access.Require(database);
-            await handle(bytes, document.RootElement, database, request).ConfigureAwait(false);
+            await handle(bytes, document.RootElement, database, request);
         }
         catch (HranaException e)
         {
-            await RefuseAsync(context, e.Failure).ConfigureAwait(false);
+            await RefuseAsync(context, e.Failure);
         }
     }
 
@@ -163,8 +163,8 @@ internal static class HranaEndpoints
     {
         context.Response.ContentType = "application/json";
         using var output = new JsonOutput(context);
-        await write(output).ConfigureAwait(false);
-        await output.EndAsync().ConfigureAwait(false);
+        await write(output);
+        await output.EndAsync();
     }
 
     private static async Task RunPipelineAsync(Exchange exchange)
@@ -181,12 +181,11 @@ internal static class HranaEndpoints
                 RejectUnintendedClose(items[0], exchange.Stream);
             }
 
-            results[i] = await RunAsync(items[i], types[i], exchange, request.At(i) with { EndsStream = i == lastStatement })
-                .ConfigureAwait(false);
+            results[i] = await RunAsync(items[i], types[i], exchange, request.At(i) with { EndsStream = i == lastStatement });
         }
 
         var baton = exchange.End();
-        await AnswerAsync(context, WriteAsync).ConfigureAwait(false);
+        await AnswerAsync(context, WriteAsync);
 
         async ValueTask WriteAsync(JsonOutput output)
         {
@@ -196,7 +195,7 @@ internal static class HranaEndpoints
             output.Json.WriteStartArray("results"u8);
             for (var i = 0; i < results.Length; i++)
             {
-                await WriteItemAsync(output, types[i], results[i]).ConfigureAwait(false);
+                await WriteItemAsync(output, types[i], results[i]);
             }
 
             output.Json.WriteEndArray();
@@ -250,7 +249,7 @@ internal static class HranaEndpoints
                     HranaJson.Member(item, "stmt") ?? throw new HranaException("\"execute\" must have a \"stmt\"."),
                     stream
                 );
-                var (result, failure) = await stream.ExecuteAsync(statement, request).ConfigureAwait(false);
+                var (result, failure) = await stream.ExecuteAsync(statement, request);
                 var (wantRows, elapsedMs) = (statement.WantRows, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
                 return new(failure, output => HranaJson.WriteResultAsync(output, result!, wantRows, elapsedMs));
             }
@@ -258,7 +257,7 @@ internal static class HranaEndpoints
             case "batch":
             {
                 var steps = HranaJson.ReadBatch(HranaJson.Member(item, "batch"), stream);
-                var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
+                var outcomes = await stream.ExecuteAsync(steps, request);
                 var elapsedMs = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
                 return new(null, output => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
             }
@@ -266,7 +265,7 @@ internal static class HranaEndpoints
             case "sequence":
                 return new(
                     HranaJson.ReadSql(item, stream) is { } script
-                        ? await stream.ExecuteSequenceAsync(script, request).ConfigureAwait(false)
+                        ? await stream.ExecuteSequenceAsync(script, request)
                         : request.Keep(stream.MissingText)
                 );
             case "describe":
@@ -276,7 +275,7 @@ internal static class HranaEndpoints
                     return new(request.Keep(stream.MissingText));
                 }
 
-                var outcome = await stream.DescribeAsync(sql, request).ConfigureAwait(false);
+                var outcome = await stream.DescribeAsync(sql, request);
                 return outcome is ReadOutcome.Described { Description: var description } && request.Memory.TryGrowForRead(description.Bytes)
                     ? new(null, output => HranaJson.WriteDescriptionAsync(output, description))
                     : new(request.Keep(HranaFailure.Of((outcome as ReadOutcome.Failed)?.Failure ?? MemoryBudget.Exhausted, sql)));
@@ -315,7 +314,7 @@ internal static class HranaEndpoints
             if (result.Write is { } write)
             {
                 json.WritePropertyName("result"u8);
-                await write(output).ConfigureAwait(false);
+                await write(output);
             }
             else if (result.IsAutocommit is { } isAutocommit)
             {
@@ -326,7 +325,7 @@ internal static class HranaEndpoints
         }
 
         json.WriteEndObject();
-        await output.SendIfFullAsync().ConfigureAwait(false);
+        await output.SendIfFullAsync();
     }
 
     private static async Task RunCursorAsync(Exchange exchange)
@@ -335,7 +334,7 @@ internal static class HranaEndpoints
         var steps = HranaJson.ReadBatch(HranaJson.Member(body, "batch"), stream);
 
         // The baton is the first line, but contains the state after the last step.
-        var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
+        var outcomes = await stream.ExecuteAsync(steps, request);
         var baton = exchange.End();
         context.Response.ContentType = "application/x-ndjson";
         using var output = new JsonOutput(context);
@@ -343,13 +342,13 @@ internal static class HranaEndpoints
         json.WriteStartObject();
         json.WriteString("baton"u8, baton);
         json.WriteNull("base_url"u8);
-        await EndLineAsync().ConfigureAwait(false);
+        await EndLineAsync();
         foreach (var (step, outcome) in outcomes.Index().Where(o => o.Item != default))
         {
-            await WriteStepAsync(step, outcome).ConfigureAwait(false);
+            await WriteStepAsync(step, outcome);
         }
 
-        await output.EndAsync().ConfigureAwait(false);
+        await output.EndAsync();
 
         async Task WriteStepAsync(int step, HranaOutcome outcome)
         {
@@ -359,24 +358,24 @@ internal static class HranaEndpoints
             {
                 json.WritePropertyName("error"u8);
                 failure.Write(json);
-                await EndLineAsync().ConfigureAwait(false);
+                await EndLineAsync();
                 return;
             }
 
             var result = outcome.Result!;
-            await HranaJson.WriteColumnsAsync(output, result.Rows).ConfigureAwait(false);
-            await EndLineAsync().ConfigureAwait(false);
+            await HranaJson.WriteColumnsAsync(output, result.Rows);
+            await EndLineAsync();
             foreach (var row in steps[step].Statement.WantRows ? result.Rows?.Rows ?? [] : [])
             {
                 BeginLine("row"u8);
                 json.WritePropertyName("row"u8);
-                await output.WriteRowsAsync([row], HranaJson.Values).ConfigureAwait(false);
-                await EndLineAsync().ConfigureAwait(false);
+                await output.WriteRowsAsync([row], HranaJson.Values);
+                await EndLineAsync();
             }
 
             BeginLine("step_end"u8);
             HranaJson.WriteCounts(json, result);
-            await EndLineAsync().ConfigureAwait(false);
+            await EndLineAsync();
         }
 
         void BeginLine(ReadOnlySpan<byte> type)

@@ -189,9 +189,9 @@ internal static class HranaJson
     {
         var json = output.Json;
         json.WriteStartObject();
-        await WriteColumnsAsync(output, result.Rows).ConfigureAwait(false);
+        await WriteColumnsAsync(output, result.Rows);
         json.WriteStartArray("rows"u8);
-        await output.WriteRowsAsync(wantRows ? result.Rows?.Rows ?? [] : [], Values).ConfigureAwait(false);
+        await output.WriteRowsAsync(wantRows ? result.Rows?.Rows ?? [] : [], Values);
         json.WriteEndArray();
         WriteCounts(json, result);
         json.WriteNull("replication_index"u8);
@@ -221,14 +221,14 @@ internal static class HranaJson
         {
             if (outcomes[i].Result is { } result)
             {
-                await WriteResultAsync(output, result, steps[i].Statement.WantRows, elapsedMs).ConfigureAwait(false);
+                await WriteResultAsync(output, result, steps[i].Statement.WantRows, elapsedMs);
             }
             else
             {
                 json.WriteNullValue();
             }
 
-            await output.SendIfFullAsync().ConfigureAwait(false);
+            await output.SendIfFullAsync();
         }
 
         json.WriteEndArray();
@@ -244,7 +244,7 @@ internal static class HranaJson
                 json.WriteNullValue();
             }
 
-            await output.SendIfFullAsync().ConfigureAwait(false);
+            await output.SendIfFullAsync();
         }
 
         json.WriteEndArray();
@@ -257,7 +257,7 @@ internal static class HranaJson
         output.Json.WriteStartArray("cols"u8);
         for (var i = 0; i < (rows?.Columns.Count ?? 0); i++)
         {
-            await WriteColumnAsync(output, rows!.Columns[i], i < rows.Declared.Count ? rows.Declared[i] : null).ConfigureAwait(false);
+            await WriteColumnAsync(output, rows!.Columns[i], i < rows.Declared.Count ? rows.Declared[i] : null);
         }
 
         output.Json.WriteEndArray();
@@ -286,7 +286,7 @@ internal static class HranaJson
         {
             json.WriteStartObject();
             json.WritePropertyName("name"u8);
-            await output.WriteAsync(name).ConfigureAwait(false);
+            await output.WriteAsync(name);
             json.WriteEndObject();
         }
 
@@ -294,7 +294,7 @@ internal static class HranaJson
         json.WriteStartArray("cols"u8);
         foreach (var (name, declared) in description.Columns)
         {
-            await WriteColumnAsync(output, name, declared).ConfigureAwait(false);
+            await WriteColumnAsync(output, name, declared);
         }
 
         json.WriteEndArray();
@@ -336,9 +336,9 @@ internal static class HranaJson
     {
         output.Json.WriteStartObject();
         output.Json.WritePropertyName("name"u8);
-        await output.WriteAsync(name).ConfigureAwait(false);
+        await output.WriteAsync(name);
         output.Json.WritePropertyName("decltype"u8);
-        await output.WriteAsync(declared).ConfigureAwait(false);
+        await output.WriteAsync(declared);
         output.Json.WriteEndObject();
     }
 

@@ -184,11 +184,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         var probe = NewWrite(request) with { Statements = [new("SELECT 1", StatementParameters.None)], IsTransaction = true };
-        var result = await backend.WriteAsync(probe, request).ConfigureAwait(false);
+        var result = await backend.WriteAsync(probe, request);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             var isCommitted = failure.Code == FailureCode.IdReused;
-            if (isCommitted && await CatchUpAsync(request, isStrong: true).ConfigureAwait(false) is null)
+            if (isCommitted && await CatchUpAsync(request, isStrong: true) is null)
             {
                 (_loss, _counters) = (_committedEarlier, SessionCounters.Unknown);
                 return;
@@ -214,7 +214,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var sql = statement.Statement.Sql;
         var shape = new StatementShape(sql);
-        var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request).ConfigureAwait(false);
+        var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
         if (failure is null)
         {
@@ -254,7 +254,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             if (
                 holds
                 && BatchTransaction.Find(steps, outcomes.Count, _session) is { } whole
-                && await ExecuteWholeAsync(whole, request.At(outcomes.Count)).ConfigureAwait(false) is { } all
+                && await ExecuteWholeAsync(whole, request.At(outcomes.Count)) is { } all
             )
             {
                 outcomes.AddRange(all);
@@ -262,7 +262,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             }
 
             var next = request.At(outcomes.Count) with { HasMore = outcomes.Count < steps.Count - 1 };
-            outcomes.Add(holds ? await ExecuteAsync(step.Statement, next).ConfigureAwait(false) : default);
+            outcomes.Add(holds ? await ExecuteAsync(step.Statement, next) : default);
         }
 
         return outcomes;
@@ -277,7 +277,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             var statement = new HranaStatement(new(statements.Current.Text, StatementParameters.None), false);
             hasNext = statements.MoveNext();
-            if ((await ExecuteAsync(statement, request.At(i) with { HasMore = hasNext }).ConfigureAwait(false)).Failure is { } failure)
+            if ((await ExecuteAsync(statement, request.At(i) with { HasMore = hasNext })).Failure is { } failure)
             {
                 return failure;
             }
@@ -301,7 +301,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return new ReadOutcome.Failed(Doubt ?? _loss);
         }
 
-        if (await CatchUpAsync(request, isStrong: IsAutocommit && !request.ReadsLocally).ConfigureAwait(false) is { } behind)
+        if (await CatchUpAsync(request, isStrong: IsAutocommit && !request.ReadsLocally) is { } behind)
         {
             return new ReadOutcome.Failed(behind);
         }
@@ -311,7 +311,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             _transaction is null
                 ? backend.DescribeAsync(Database.Value, sql, request)
                 : _transaction.DescribeAsync(new(sql, StatementParameters.None), backend.Timeout, request.Memory, request.Cancellation)
-        ).ConfigureAwait(false);
+        );
         return backend.Authority.Check(request.Access.Caller, Database.Value, asOf) is { } refusal
             ? new ReadOutcome.Failed(refusal)
             : described;
@@ -332,7 +332,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             Statements = [.. preamble, .. whole.Statements.Select((s, i) => s.Statement with { Counters = i == 0 ? _counters : null })],
             IsTransaction = true,
         };
-        switch (await WriteAsync(write, request).ConfigureAwait(false))
+        switch (await WriteAsync(write, request))
         {
             case WriteResult.Done { Results: var results }:
                 _session.Ended();
@@ -377,7 +377,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     )
     {
         NoticeLoss();
-        if (!_session.IsLost && await FindRefusalAsync(shape, request).ConfigureAwait(false) is { } refusal)
+        if (!_session.IsLost && await FindRefusalAsync(shape, request) is { } refusal)
         {
             return (null, refusal);
         }
@@ -415,19 +415,19 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case SessionStep.ReportLoss:
                 return (null, Doubt ?? _loss);
             case SessionStep.Begin begin:
-                return await BeginAsync(begin, shape, request).ConfigureAwait(false);
+                return await BeginAsync(begin, shape, request);
             case SessionStep.Commit:
-                return await CommitAsync(request).ConfigureAwait(false);
+                return await CommitAsync(request);
             case SessionStep.RollBack:
                 DropTransaction();
                 _session.Ended();
                 return Nothing;
             case SessionStep.Send when _session.IsAutocommit:
-                var alone = await RunAloneAsync(statement, shape, request).ConfigureAwait(false);
+                var alone = await RunAloneAsync(statement, shape, request);
                 _session.Executed(shape);
                 return alone;
             default:
-                return await RunInTransactionAsync(statement, shape, request).ConfigureAwait(false);
+                return await RunInTransactionAsync(statement, shape, request);
         }
     }
 
@@ -448,7 +448,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             foreach (var earlier in Preamble)
             {
-                if ((await SendAsync(earlier, request).ConfigureAwait(false)).Failure is { } refusal)
+                if ((await SendAsync(earlier, request)).Failure is { } refusal)
                 {
                     return (null, refusal);
                 }
@@ -457,7 +457,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             _session.PreambleSent();
         }
 
-        var outcome = await SendAsync(statement, request).ConfigureAwait(false);
+        var outcome = await SendAsync(statement, request);
         if (outcome.Failure is null)
         {
             _session.Executed(shape);
@@ -468,7 +468,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     private async Task<StepOutcome> SendAsync(Statement statement, HranaRequest request)
     {
-        var outcome = await _transaction!.RunAsync(statement, backend.Timeout, request.Memory, request.Cancellation).ConfigureAwait(false);
+        var outcome = await _transaction!.RunAsync(statement, backend.Timeout, request.Memory, request.Cancellation);
         if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint } && request.Key is null)
         {
             // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode. Not if the request
@@ -514,7 +514,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             ? control is { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.Immediate }
             : statement is { IsOfSession: false, IsRead: true };
         var isStrong = readsHere && _transaction is null && !request.ReadsLocally;
-        return Doubt ?? await CatchUpAsync(request, isStrong).ConfigureAwait(false);
+        return Doubt ?? await CatchUpAsync(request, isStrong);
     }
 
     /// <summary>Waits until this node has all that the stream has seen on other nodes, such as its own writes.</summary>
@@ -529,7 +529,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         // Waiting for the index itself would never end in a cluster that was restored to an earlier one.
-        var failure = await backend.CatchUpAsync(Database.Value, request).ConfigureAwait(false);
+        var failure = await backend.CatchUpAsync(Database.Value, request);
         if (failure is null)
         {
             _seen = LogIndex.Zero;
@@ -553,7 +553,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     )
     {
         // For other statements of a lost transaction, this node's state does not matter, so it was not checked yet.
-        if (_session.IsLost && await FindRefusalAsync(shape, request).ConfigureAwait(false) is { } refusal)
+        if (_session.IsLost && await FindRefusalAsync(shape, request) is { } refusal)
         {
             return (null, refusal);
         }
@@ -570,7 +570,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             },
             out var failure
         );
-        failure ??= await transaction!.BeginAsync(backend.Timeout, request.Cancellation).ConfigureAwait(false);
+        failure ??= await transaction!.BeginAsync(backend.Timeout, request.Cancellation);
         if (failure is not null)
         {
             return (null, failure);
@@ -591,9 +591,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         _ = request.Access.BeginChange();
-        var result = await _transaction!
-            .CommitAsync(_commitKey ?? request.Key, backend.Timeout, request.Cancellation)
-            .ConfigureAwait(false);
+        var result = await _transaction!.CommitAsync(_commitKey ?? request.Key, backend.Timeout, request.Cancellation);
         if (
             _transaction.Options.MayRenumberRows
             && result is WriteResult.Done done
@@ -633,7 +631,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         HranaRequest request
     )
     {
-        switch (await backend.QueryAsync(Database.Value, statement, AsOf, request).ConfigureAwait(false))
+        switch (await backend.QueryAsync(Database.Value, statement, AsOf, request))
         {
             case QueryResult.Done { Rows: var rows }:
                 return (new(0, 0, rows), null);
@@ -651,15 +649,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var preamble = Preamble;
         var write = NewWrite(request) with { Statements = [.. preamble, statement], IsTransaction = preamble.Count > 0 };
-        return await WriteAsync(write, request).ConfigureAwait(false) switch
+        return await WriteAsync(write, request) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
             WriteResult.NotDone { Failure.Code: FailureCode.TooLarge } when request.Key is not null => await RunAsTransactionAsync(
-                    statement,
-                    shape,
-                    request
-                )
-                .ConfigureAwait(false),
+                statement,
+                shape,
+                request
+            ),
             WriteResult.NotDone { Failure: var failure } => (null, failure),
             var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),
         };
@@ -672,16 +669,16 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         HranaRequest request
     )
     {
-        var outcome = await BeginAsync(new(TransactionMode.Immediate), shape, request).ConfigureAwait(false);
-        outcome = outcome.Failure is null ? await RunInTransactionAsync(statement, shape, request).ConfigureAwait(false) : outcome;
-        var failure = outcome.Failure ?? (await CommitAsync(request).ConfigureAwait(false)).Failure;
+        var outcome = await BeginAsync(new(TransactionMode.Immediate), shape, request);
+        outcome = outcome.Failure is null ? await RunInTransactionAsync(statement, shape, request) : outcome;
+        var failure = outcome.Failure ?? (await CommitAsync(request)).Failure;
         Reset();
         return failure is null ? outcome : (null, failure);
     }
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
     {
-        var result = await backend.WriteAsync(write, request).ConfigureAwait(false);
+        var result = await backend.WriteAsync(write, request);
         _counters = result switch
         {
             WriteResult.Done { Results: var results } => StatementResult.CountersAfter(results) ?? _counters,

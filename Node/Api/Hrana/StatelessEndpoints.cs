@@ -89,18 +89,16 @@ internal static class StatelessEndpoints
                 )
             )
             {
-                write = await run(body, stream, request with { EndsStream = true }).ConfigureAwait(false);
+                write = await run(body, stream, request with { EndsStream = true });
             }
 
-            await HranaEndpoints
-                .AnswerAsync(context, output => write(output, Stopwatch.GetElapsedTime(started).TotalMilliseconds))
-                .ConfigureAwait(false);
+            await HranaEndpoints.AnswerAsync(context, output => write(output, Stopwatch.GetElapsedTime(started).TotalMilliseconds));
         };
 
     private static async Task<Writer> ExecuteAsync(JsonElement body, HranaStream stream, HranaRequest request)
     {
         var statement = HranaJson.ReadStatement(HranaJson.Member(body, "stmt") ?? throw new HranaException("\"stmt\" is missing."), stream);
-        var (result, failure) = await stream.ExecuteAsync(statement, request).ConfigureAwait(false);
+        var (result, failure) = await stream.ExecuteAsync(statement, request);
         return failure is null
             ? AsResult((output, elapsedMs) => HranaJson.WriteResultAsync(output, result!, statement.WantRows, elapsedMs))
             : throw new HranaException(failure);
@@ -109,7 +107,7 @@ internal static class StatelessEndpoints
     private static async Task<Writer> BatchAsync(JsonElement body, HranaStream stream, HranaRequest request)
     {
         var steps = HranaJson.ReadBatch(HranaJson.Member(body, "batch"), stream);
-        var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
+        var outcomes = await stream.ExecuteAsync(steps, request);
         return AsResult((output, elapsedMs) => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
     }
 
@@ -118,7 +116,7 @@ internal static class StatelessEndpoints
         {
             output.Json.WriteStartObject();
             output.Json.WritePropertyName("result"u8);
-            await write(output, elapsedMs).ConfigureAwait(false);
+            await write(output, elapsedMs);
             output.Json.WriteEndObject();
         };
 
@@ -149,7 +147,7 @@ internal static class StatelessEndpoints
         [
             .. all.Select((s, i) => new HranaStep(i == 0 ? null : new HranaCondition.Ok(i - 1), new(s, WantRows: true))),
         ];
-        var outcomes = await stream.ExecuteAsync(steps, request).ConfigureAwait(false);
+        var outcomes = await stream.ExecuteAsync(steps, request);
         if (outcomes.FirstOrDefault(o => o.Failure is not null).Failure is { } failure)
         {
             throw new HranaException(failure);
@@ -160,7 +158,7 @@ internal static class StatelessEndpoints
             output.Json.WriteStartArray();
             foreach (var outcome in outcomes.Skip(addsTransaction ? 1 : 0).Take(statements.Count))
             {
-                await WriteResultAsync(output, outcome.Result!, elapsedMs).ConfigureAwait(false);
+                await WriteResultAsync(output, outcome.Result!, elapsedMs);
             }
 
             output.Json.WriteEndArray();
@@ -211,14 +209,14 @@ internal static class StatelessEndpoints
         json.WriteStartObject();
         json.WriteStartObject("results"u8);
         json.WritePropertyName("columns"u8);
-        await output.WriteAsync(result.Rows?.Columns ?? []).ConfigureAwait(false);
+        await output.WriteAsync(result.Rows?.Columns ?? []);
         json.WriteStartArray("rows"u8);
-        await output.WriteRowsAsync(result.Rows?.Rows ?? [], _values).ConfigureAwait(false);
+        await output.WriteRowsAsync(result.Rows?.Rows ?? [], _values);
         json.WriteEndArray();
         HranaJson.WriteStatistics(json, result, elapsedMs);
         json.WriteEndObject();
         json.WriteEndObject();
-        await output.SendIfFullAsync().ConfigureAwait(false);
+        await output.SendIfFullAsync();
     }
 
     private static void WriteValue(Utf8JsonWriter json, SqlValue value)

@@ -21,7 +21,7 @@ internal static class ActivityEndpoints
     }
 
     private static async Task<IResult> ListAsync(HttpContext context, ClusterTopology topology, NodeActivity activity, ClusterPoll poll) =>
-        Results.Json(await ReadAsync(context, topology, activity, poll).ConfigureAwait(false), ApiJsonContext.Default.ActivityAnswer);
+        Results.Json(await ReadAsync(context, topology, activity, poll), ApiJsonContext.Default.ActivityAnswer);
 
     private static async Task<ActivityAnswer> ReadAsync(
         HttpContext context,
@@ -35,7 +35,7 @@ internal static class ActivityEndpoints
             return new(ListOwn(context, activity), []);
         }
 
-        var (answers, missing) = await poll.GetAsync(context, "/activity", ApiJsonContext.Default.ActivityAnswer).ConfigureAwait(false);
+        var (answers, missing) = await poll.GetAsync(context, "/activity", ApiJsonContext.Default.ActivityAnswer);
         answers.Add((topology.Self.Value, new(ListOwn(context, activity), [])));
         var isOwn = answers
             .SelectMany(answer => answer.Answer.Activity, (answer, item) => (answer.Node, Item: item))
@@ -60,7 +60,7 @@ internal static class ActivityEndpoints
     {
         var item = ActivityId.NodeOf(id) is null
             ? null
-            : (await ReadAsync(context, topology, activity, poll).ConfigureAwait(false)).Activity.FirstOrDefault(item => item.Id == id);
+            : (await ReadAsync(context, topology, activity, poll)).Activity.FirstOrDefault(item => item.Id == id);
         if (item is null)
         {
             throw new RequestRejectedException(
@@ -75,7 +75,7 @@ internal static class ActivityEndpoints
         if (owner != topology.Self && !ClusterPoll.IsLocal(context) && item.State != ActivityItem.Committing)
         {
             ClusterPoll.MakeLocal(context);
-            if (await proxy.ForwardAsync(context, owner, ReadOnlyMemory<byte>.Empty).ConfigureAwait(false) is not null)
+            if (await proxy.ForwardAsync(context, owner, ReadOnlyMemory<byte>.Empty) is not null)
             {
                 throw new RequestRejectedException(
                     FailureCode.NotReady,

@@ -36,7 +36,7 @@ internal sealed class ClusterPoll(ClusterTopology topology, RequestTimeouts time
     )
         where T : class
     {
-        var all = await Task.WhenAll(topology.Peers.Select(peer => GetAsync(context, peer, path, type))).ConfigureAwait(false);
+        var all = await Task.WhenAll(topology.Peers.Select(peer => GetAsync(context, peer, path, type)));
         return (
             [.. all.Where(one => one.Answer is not null).Select(one => (one.Node, one.Answer!))],
             [.. all.Where(one => one.Answer is null).Select(one => new MissingNode(one.Node, one.Problem)).OrderBy(one => one.Node)]
@@ -70,8 +70,8 @@ internal sealed class ClusterPoll(ClusterTopology topology, RequestTimeouts time
 
         try
         {
-            using var response = await _http.Current.SendAsync(request, limit.Token).ConfigureAwait(false);
-            var body = await response.Content.ReadAsByteArrayAsync(limit.Token).ConfigureAwait(false);
+            using var response = await _http.Current.SendAsync(request, limit.Token);
+            var body = await response.Content.ReadAsByteArrayAsync(limit.Token);
             return response.IsSuccessStatusCode
                 ? (peer.Value, JsonSerializer.Deserialize(body, type), "Its response is empty.")
                 : (peer.Value, null, $"It has rejected the request with HTTP status {(int)response.StatusCode}.");

@@ -43,8 +43,7 @@ internal static class StatementEndpoints
         );
         if (!ClusterPoll.IsLocal(context))
         {
-            var (others, missing) = await poll.GetAsync(context, "/statements", ApiJsonContext.Default.StatementsAnswer)
-                .ConfigureAwait(false);
+            var (others, missing) = await poll.GetAsync(context, "/statements", ApiJsonContext.Default.StatementsAnswer);
             var all = StatementTotals.Merge(others.SelectMany(other => other.Answer.Statements).Concat(answer.Statements));
             answer = new([.. all.Take(StatementStatistics.CountMax)], missing);
 
@@ -68,13 +67,11 @@ internal static class StatementEndpoints
     {
         using var slot = gates.Requests.Enter(context);
         var memory = RequestBody.OpenMemory(context);
-        var request = await JsonBody
-            .ReadAsync(
-                context,
-                ApiJsonContext.Default.PlanRequest,
-                """{"sql": "SELECT * FROM users WHERE username = ?", "database": "main"}"""
-            )
-            .ConfigureAwait(false);
+        var request = await JsonBody.ReadAsync(
+            context,
+            ApiJsonContext.Default.PlanRequest,
+            """{"sql": "SELECT * FROM users WHERE username = ?", "database": "main"}"""
+        );
         if (request.Database is null || !DatabaseName.TryParse(request.Database, out var database))
         {
             throw StrictJson.Bad($"\"{request.Database}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done.");
@@ -93,14 +90,14 @@ internal static class StatementEndpoints
         foreach (var statement in StatementSplitter.Split(normalized).Where(IsPlanned))
         {
             var depths = new Dictionary<long, int> { [0] = -1 };
-            var steps = await QueryAsync(IndexAdvisor.Explain(statement.Text)).ConfigureAwait(false);
+            var steps = await QueryAsync(IndexAdvisor.Explain(statement.Text));
             plan.AddRange(
                 steps.Select(s => new string(' ', 2 * (depths[s[0].Integer] = depths.GetValueOrDefault(s[1].Integer) + 1)) + s[3].Text)
             );
             if (index is null && !deadline.HasPassed && steps.Any(step => IndexAdvisor.IsScan(step[3].Text)))
             {
-                var schema = await QueryAsync(new(ReadSchema, StatementParameters.None)).ConfigureAwait(false);
-                await _advisor.WaitAsync(context.RequestAborted).ConfigureAwait(false);
+                var schema = await QueryAsync(new(ReadSchema, StatementParameters.None));
+                await _advisor.WaitAsync(context.RequestAborted);
                 try
                 {
                     index = local.SuggestIndex(
@@ -120,7 +117,7 @@ internal static class StatementEndpoints
         async Task<IReadOnlyList<SqlValue[]>> QueryAsync(Statement query)
         {
             var limits = new ReadLimits(deadline.Remaining) { RowsMax = long.MaxValue, Memory = memory };
-            var read = await reads.QueryAsync(database.Value, query, default, limits, context.RequestAborted).ConfigureAwait(false);
+            var read = await reads.QueryAsync(database.Value, query, default, limits, context.RequestAborted);
 
             // The name may belong to another tenant by now.
             ClientAccess.Of(context).Require(database);

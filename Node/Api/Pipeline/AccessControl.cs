@@ -227,9 +227,9 @@ internal sealed class AccessControl(
 
     private static async Task WatchAsync(HttpContext context, RequestWatch watch, RequestDelegate next)
     {
-        if (await watch.RunAsync(next).ConfigureAwait(false) is { } ended)
+        if (await watch.RunAsync(next) is { } ended)
         {
-            await RequestErrors.AnswerAsync(context, ended).ConfigureAwait(false);
+            await RequestErrors.AnswerAsync(context, ended);
         }
     }
 

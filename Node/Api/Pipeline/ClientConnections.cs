@@ -29,7 +29,7 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
 
     public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
-        var listener = await transport.BindAsync(endpoint, cancellationToken).ConfigureAwait(false);
+        var listener = await transport.BindAsync(endpoint, cancellationToken);
         _listeners.Add(listener);
         return listener;
     }
@@ -39,7 +39,7 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
     {
         try
         {
-            await next(connection).ConfigureAwait(false);
+            await next(connection);
         }
         finally
         {
@@ -56,7 +56,7 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
         }
 
         _usedAtMs[context.Connection.Id] = Environment.TickCount64;
-        await next(context).ConfigureAwait(false);
+        await next(context);
         _usedAtMs[context.Connection.Id] = Environment.TickCount64;
     }
 
@@ -65,15 +65,15 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
     {
         foreach (var listener in _listeners)
         {
-            await listener.UnbindAsync().ConfigureAwait(false);
+            await listener.UnbindAsync();
         }
 
-        await _closing.CancelAsync().ConfigureAwait(false);
+        await _closing.CancelAsync();
         var beganAtMs = Environment.TickCount64;
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
         while (_usedAtMs.Values.Any(at => at > beganAtMs - InUseMs) && Environment.TickCount64 - beganAtMs < _timeout.TotalMilliseconds)
         {
-            await timer.WaitForNextTickAsync().ConfigureAwait(false);
+            await timer.WaitForNextTickAsync();
         }
     }
 }

@@ -47,7 +47,7 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
 
         try
         {
-            await next(connection).ConfigureAwait(false);
+            await next(connection);
         }
         finally
         {

@@ -26,9 +26,7 @@ internal static class JsonBody
         byte[] bytes;
         try
         {
-            bytes = await RequestBody
-                .ReadAsync(context, timeout, RequestBody.OpenMemory(context), body => body.ToArray())
-                .ConfigureAwait(false);
+            bytes = await RequestBody.ReadAsync(context, timeout, RequestBody.OpenMemory(context), body => body.ToArray());
         }
         catch (BadHttpRequestException e) when (e.StatusCode == StatusCodes.Status413PayloadTooLarge)
         {

@@ -83,7 +83,7 @@ internal sealed class JsonOutput : IDisposable
         Json.WriteStartArray();
         for (var i = 0; i < texts.Count; i++)
         {
-            await WriteAsync(texts[i]).ConfigureAwait(false);
+            await WriteAsync(texts[i]);
         }
 
         Json.WriteEndArray();
@@ -112,7 +112,7 @@ internal sealed class JsonOutput : IDisposable
                     Json.WritePropertyName(keys[i]);
                 }
 
-                await WriteAsync(row[i], format).ConfigureAwait(false);
+                await WriteAsync(row[i], format);
             }
 
             if (keys is null)
@@ -154,13 +154,13 @@ internal sealed class JsonOutput : IDisposable
         var flush = _context.Response.BodyWriter.FlushAsync(Stopped ?? _context.RequestAborted);
         if (flush.IsCompleted || Stopped is not null)
         {
-            await flush.ConfigureAwait(false);
+            await flush;
             return;
         }
 
         try
         {
-            await flush.AsTask().WaitAsync(_context.RequestServices.GetRequiredService<RequestTimeouts>().Default).ConfigureAwait(false);
+            await flush.AsTask().WaitAsync(_context.RequestServices.GetRequiredService<RequestTimeouts>().Default);
         }
         catch (TimeoutException)
         {
@@ -191,7 +191,7 @@ internal sealed class JsonOutput : IDisposable
         for (var start = 0; start < length; start += PieceLength)
         {
             WritePiece(value, start, Math.Min(PieceLength, length - start), isLast: length - start <= PieceLength, format);
-            await SendIfFullAsync().ConfigureAwait(false);
+            await SendIfFullAsync();
         }
 
         if (isInObject)

@@ -26,10 +26,10 @@ internal static class PlainHttpDetector
             timeoutSource.CancelAfter(_timeout);
             try
             {
-                if (await SpeaksHttpAsync(connection.Transport.Input, timeoutSource.Token).ConfigureAwait(false))
+                if (await SpeaksHttpAsync(connection.Transport.Input, timeoutSource.Token))
                 {
-                    await connection.Transport.Output.WriteAsync(_answer, timeoutSource.Token).ConfigureAwait(false);
-                    await DrainAsync(connection.Transport, timeoutSource.Token).ConfigureAwait(false);
+                    await connection.Transport.Output.WriteAsync(_answer, timeoutSource.Token);
+                    await DrainAsync(connection.Transport, timeoutSource.Token);
                     return;
                 }
             }
@@ -39,7 +39,7 @@ internal static class PlainHttpDetector
                 return;
             }
 
-            await next(connection).ConfigureAwait(false);
+            await next(connection);
         };
 
     /// <summary>
@@ -47,7 +47,7 @@ internal static class PlainHttpDetector
     /// </summary>
     private static async Task<bool> SpeaksHttpAsync(PipeReader input, CancellationToken cancellationToken)
     {
-        var read = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var read = await input.ReadAsync(cancellationToken);
         var isHttp = !read.Buffer.IsEmpty && char.IsAsciiLetter((char)read.Buffer.FirstSpan[0]);
         input.AdvanceTo(read.Buffer.Start);
         return isHttp;
@@ -58,11 +58,11 @@ internal static class PlainHttpDetector
     /// </summary>
     private static async Task DrainAsync(IDuplexPipe transport, CancellationToken cancellationToken)
     {
-        await transport.Output.CompleteAsync().ConfigureAwait(false);
+        await transport.Output.CompleteAsync();
         ReadResult read;
         do
         {
-            read = await transport.Input.ReadAsync(cancellationToken).ConfigureAwait(false);
+            read = await transport.Input.ReadAsync(cancellationToken);
             transport.Input.AdvanceTo(read.Buffer.End);
         } while (!read.IsCompleted);
     }

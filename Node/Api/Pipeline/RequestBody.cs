@@ -52,7 +52,7 @@ internal static class RequestBody
                     timeout ??= deadline.CancelAfter(context.RequestAborted);
                     using (timeout.Token.UnsafeRegister(static r => ((PipeReader)r!).CancelPendingRead(), reader))
                     {
-                        read = await reader.ReadAsync().ConfigureAwait(false);
+                        read = await reader.ReadAsync();
                     }
                 }
 

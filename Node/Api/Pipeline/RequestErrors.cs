@@ -19,7 +19,7 @@ internal static partial class RequestErrors
         Failure failure;
         try
         {
-            await next(context).ConfigureAwait(false);
+            await next(context);
             return;
         }
         catch (Exception e) when (FailureOf(e) is { } expected && (expected.Code != FailureCode.DiskFull || !context.Response.HasStarted))
@@ -42,7 +42,7 @@ internal static partial class RequestErrors
             return;
         }
 
-        await AnswerAsync(context, failure).ConfigureAwait(false);
+        await AnswerAsync(context, failure);
     }
 
     /// <summary>The error for the client; null if the exception is not expected.</summary>

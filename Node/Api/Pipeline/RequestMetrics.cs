@@ -40,7 +40,7 @@ internal sealed partial class RequestMetrics(NodeInstruments instruments, AuditL
         using var span = _untraced.Contains(route) ? null : StartSpan(context.Request, route);
         try
         {
-            await next(context).ConfigureAwait(false);
+            await next(context);
         }
         finally
         {

@@ -55,7 +55,7 @@ internal sealed class RequestWatch(HttpContext context, Caller caller, Authority
         authority.Watch(this);
         try
         {
-            await next(context).ConfigureAwait(false);
+            await next(context);
         }
         catch (OperationCanceledException) when (Volatile.Read(ref _state) is Failure)
         {

@@ -65,7 +65,7 @@ internal sealed class DetachedWrites(TimeProvider time, int resultsMax = 50_000)
 
     private static async Task<WriteResult> WithoutRowsAsync(Task<WriteResult> write)
     {
-        var result = await write.ConfigureAwait(false);
+        var result = await write;
         return result is WriteResult.Done done ? done with { Results = [.. done.Results.Select(r => r with { Rows = null })] } : result;
     }
 

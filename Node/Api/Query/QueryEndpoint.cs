@@ -44,12 +44,12 @@ internal sealed class QueryEndpoint(
         var started = Stopwatch.GetTimestamp();
 
         // Ignores the Content-Type, because curl sends that of a form by default.
-        var (request, statements) = await RequestBody.ReadAsync(context, timeouts.Default, memory, parse).ConfigureAwait(false);
+        var (request, statements) = await RequestBody.ReadAsync(context, timeouts.Default, memory, parse);
         await (
             request is null
                 ? StatelessEndpoints.ServeStatementsAsync(context, statements!, memory)
                 : ServeAsync(context, request, memory, started)
-        ).ConfigureAwait(false);
+        );
     }
 
     private static (QueryRequest?, byte[]?) Parse(ReadOnlySpan<byte> body) => (QueryRequestParser.Parse(body), null);
@@ -75,28 +75,28 @@ internal sealed class QueryEndpoint(
                     + $"accepted it; it keeps results for {DetachedWrites.KeptFor.TotalMinutes} minutes, or until it restarts. A write "
                     + "that you sent with an \"id\" can be sent again: it is executed only once. GET /outbox lists offline writes."
             );
-        await AnswerAsync(context, write).ConfigureAwait(false);
+        await AnswerAsync(context, write);
     }
 
     private async Task HistoryAsync(HttpContext context)
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        await ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp()).ConfigureAwait(false);
+        await ServeAsync(context, HistoryRequest.Read(context.Request.Query), memory, Stopwatch.GetTimestamp());
     }
 
     private async Task ServeAsync(HttpContext context, QueryRequest request, MemoryReservation memory, long started)
     {
         context.Features.Set(CommandSchema.Of(request.Command));
         await (
-            await queries.RunAsync(request, ClientAccess.Of(context), memory, context.RequestAborted).ConfigureAwait(false) switch
+            await queries.RunAsync(request, ClientAccess.Of(context), memory, context.RequestAborted) switch
             {
                 QueryOutcome.Read(var index, var first, var rest, var limit) => rows.SendAsync(context, index, first, rest, started, limit),
                 QueryOutcome.Ended(var result) => AnswerAsync(context, request, result, started),
                 QueryOutcome.Queued(var write) => AnswerAsync(context, write),
                 var outcome => throw new UnreachableException(outcome.GetType().Name),
             }
-        ).ConfigureAwait(false);
+        );
     }
 
     /// <summary>Sends the result of a write, or 202 if it is not known yet.</summary>
@@ -104,15 +104,14 @@ internal sealed class QueryEndpoint(
     {
         if (write.Result.IsCompleted)
         {
-            var result = await write.Result.ConfigureAwait(false);
-            await AnswerAsync(context, write.Request, result, Stopwatch.GetTimestamp()).ConfigureAwait(false);
+            var result = await write.Result;
+            await AnswerAsync(context, write.Request, result, Stopwatch.GetTimestamp());
             return;
         }
 
         await Results
             .Json(new(write.Id, topology.Self.Value), ApiJsonContext.Default.QueuedWriteAnswer, statusCode: StatusCodes.Status202Accepted)
-            .ExecuteAsync(context)
-            .ConfigureAwait(false);
+            .ExecuteAsync(context);
     }
 
     private Task AnswerAsync(HttpContext context, QueryRequest request, WriteResult result, long started) =>
@@ -184,11 +183,11 @@ internal sealed class QueryEndpoint(
             json.WriteBoolean("tentative"u8, true);
         }
 
-        await WriteResultsAsync(output, request, results, asObjects).ConfigureAwait(false);
+        await WriteResultsAsync(output, request, results, asObjects);
         SessionCountersJson.Write(json, request.Counters is null ? null : StatementResult.CountersAfter(results) ?? request.Counters);
         ResultJson.WriteOrigin(json, index.Value, topology.Self.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         json.WriteEndObject();
-        await output.EndAsync().ConfigureAwait(false);
+        await output.EndAsync();
     }
 
     private Task FailAsync(HttpContext context, QueryRequest request, Failure failure)

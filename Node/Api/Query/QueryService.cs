@@ -93,7 +93,7 @@ internal sealed class QueryService(
         {
             IsTentative = request.IsTentative,
         };
-        var read = await reads.QueryAsync(request.Database.Value, statement, consistency, limits, cancellation).ConfigureAwait(false);
+        var read = await reads.QueryAsync(request.Database.Value, statement, consistency, limits, cancellation);
         if (read is QueryResult.NotDone { Failure: var refusal } && WriteSyntax.MaySucceedOnLeader(statement.Sql, refusal))
         {
             read = new QueryResult.NotARead(IsSchema: false, ReturnsRows: new SqlTokens(statement.Sql).SkipPast("RETURNING"));
@@ -108,7 +108,7 @@ internal sealed class QueryService(
                 using (stopped)
                 {
                     // Before the first byte, the response can still have an error status.
-                    return QueryOutcome.Fail((await stopped.NextAsync().ConfigureAwait(false)).Failure!);
+                    return QueryOutcome.Fail((await stopped.NextAsync()).Failure!);
                 }
 
             case QueryResult.Begun { Index: var index, First: var first, Rest: var rest }:
@@ -125,7 +125,7 @@ internal sealed class QueryService(
                 access.Require(TokenRole.Schema, "Changing the schema");
                 return QueryOutcome.Fail(schema.Refusal());
             case QueryResult.NotARead:
-                return await writes.WriteAsync(request, access, memory, cancellation).ConfigureAwait(false);
+                return await writes.WriteAsync(request, access, memory, cancellation);
             case QueryResult.NotDone { Failure: var failure }:
                 return QueryOutcome.Fail(failure);
             case var result:

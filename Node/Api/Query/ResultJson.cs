@@ -31,7 +31,7 @@ internal static class ResultJson
         foreach (var result in results)
         {
             output.Json.WriteStartObject();
-            await WriteResultAsync(output, result, asObjects, hidesIds).ConfigureAwait(false);
+            await WriteResultAsync(output, result, asObjects, hidesIds);
             output.Json.WriteEndObject();
         }
 
@@ -41,8 +41,8 @@ internal static class ResultJson
     /// <summary>Writes the fields of a table of values into an open object.</summary>
     public static async ValueTask WriteRowsAsync(JsonOutput output, RowSet rows, bool asObjects)
     {
-        var keys = await BeginRowsAsync(output, rows, asObjects).ConfigureAwait(false);
-        await output.WriteRowsAsync(rows.Rows, ValueFormat.Plain, keys).ConfigureAwait(false);
+        var keys = await BeginRowsAsync(output, rows, asObjects);
+        await output.WriteRowsAsync(rows.Rows, ValueFormat.Plain, keys);
         output.Json.WriteEndArray();
     }
 
@@ -65,9 +65,9 @@ internal static class ResultJson
     {
         var keys = asObjects ? KeysOf(rows.Columns) : null;
         output.Json.WritePropertyName("columns"u8);
-        await output.WriteAsync(keys ?? rows.Columns).ConfigureAwait(false);
+        await output.WriteAsync(keys ?? rows.Columns);
         output.Json.WritePropertyName("types"u8);
-        await output.WriteAsync(rows.Types).ConfigureAwait(false);
+        await output.WriteAsync(rows.Types);
         output.Json.WriteStartArray("rows"u8);
         return keys;
     }

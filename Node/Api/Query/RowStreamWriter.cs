@@ -30,7 +30,7 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
         {
             using (rest)
             {
-                await SendAsync(context, index, first, rest, started, timeoutSource.Token).ConfigureAwait(false);
+                await SendAsync(context, index, first, rest, started, timeoutSource.Token);
             }
         }
         catch (OperationCanceledException) when (!context.RequestAborted.IsCancellationRequested)
@@ -58,17 +58,17 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
         if (csv is null)
         {
             output.Json.WriteStartObject();
-            keys = await ResultJson.BeginRowsAsync(output, first, asObjects).ConfigureAwait(false);
+            keys = await ResultJson.BeginRowsAsync(output, first, asObjects);
         }
         else
         {
             csv.Begin(first.Columns);
         }
 
-        await WriteAsync(first.Rows).ConfigureAwait(false);
+        await WriteAsync(first.Rows);
         for (var isLast = rest is null; !isLast; )
         {
-            var batch = await rest!.NextAsync().ConfigureAwait(false);
+            var batch = await rest!.NextAsync();
             if (batch.Failure is { } failure)
             {
                 Break(context, failure.ToLogText());
@@ -83,7 +83,7 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
                 rest.Dispose();
             }
 
-            await WriteAsync(batch.Rows).ConfigureAwait(false);
+            await WriteAsync(batch.Rows);
         }
 
         // CSV has no place for these values, so they are also in the headers.
@@ -98,7 +98,7 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
         // ASP.NET Core sends a small response together with its end, which saves a packet.
         if (response.HasStarted)
         {
-            await output.SendAsync().ConfigureAwait(false);
+            await output.SendAsync();
         }
 
         ValueTask WriteAsync(IReadOnlyList<SqlValue[]> rows) =>
@@ -111,7 +111,7 @@ internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts 
                 csv.Write(row);
                 if (response.BodyWriter.UnflushedBytes >= JsonOutput.FlushBytes)
                 {
-                    await output.SendAsync().ConfigureAwait(false);
+                    await output.SendAsync();
                 }
             }
         }

@@ -37,7 +37,7 @@ internal sealed class WriteRequests(
         var status = StatusCodes.Status499ClientClosedRequest;
         try
         {
-            var outcome = await WriteAsync(request, access, memory, cancellation).ConfigureAwait(false);
+            var outcome = await WriteAsync(request, access, memory, cancellation);
             status = outcome switch
             {
                 QueryOutcome.Ended { Result: WriteResult.NotDone { Failure: var failure } } => Problem.Of(failure.Code).Status,
@@ -81,7 +81,7 @@ internal sealed class WriteRequests(
         var timeout = timeouts.Of(request.Timeout, access.Token);
         if (write.Operation is CopyDatabaseOperation copy)
         {
-            return new QueryOutcome.Ended(await templates.CopyAsync(copy, write, timeout, cancellation).ConfigureAwait(false));
+            return new QueryOutcome.Ended(await templates.CopyAsync(copy, write, timeout, cancellation));
         }
 
         if (request.IsDetached)
@@ -99,7 +99,7 @@ internal sealed class WriteRequests(
             if (write.Operation is not null)
             {
                 // It is in another lane than the later writes to its database, so only this keeps their order.
-                await added.Result.WaitAsync(cancellation).ConfigureAwait(false);
+                await added.Result.WaitAsync(cancellation);
             }
 
             return new QueryOutcome.Queued(added);
@@ -109,7 +109,7 @@ internal sealed class WriteRequests(
             request.IsOffline && write.Operation is null
                 ? offline.Writer.WriteAsync(write, timeout, memory)
                 : writes.WriteAsync(write, timeout, memory, cancellation)
-        ).ConfigureAwait(false);
+        );
         return
             result is WriteResult.NotDone { Failure: { Code: FailureCode.NoQuorum } failure }
             && request is { IsOffline: false, Operation: null }

@@ -63,9 +63,7 @@ internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) :
         HttpResponseMessage response;
         try
         {
-            response = await _http
-                .Current.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, context.RequestAborted)
-                .ConfigureAwait(false);
+            response = await _http.Current.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, context.RequestAborted);
         }
         catch (Exception e)
             when (e is HttpRequestException or SocketException or OperationCanceledException { InnerException: TimeoutException })
@@ -95,7 +93,7 @@ internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) :
                 }
             }
 
-            await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted).ConfigureAwait(false);
+            await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted);
         }
 
         return null;
@@ -119,7 +117,7 @@ internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) :
         var network = new NetworkTransport(new(_http.Current, token), new(ConnectionLimits.FailoverSilence, AnswerBytesMax));
         try
         {
-            return await network.CallAsync(new(address), call, cancellation).ConfigureAwait(false);
+            return await network.CallAsync(new(address), call, cancellation);
         }
         finally
         {

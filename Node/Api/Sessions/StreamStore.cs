@@ -73,7 +73,7 @@ internal sealed class StreamStore(TransactionLimits limits, int streamsMax = 10_
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(5));
         try
         {
-            while (await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false))
+            while (await timer.WaitForNextTickAsync(stoppingToken))
             {
                 Sweep();
             }

@@ -41,16 +41,16 @@ internal sealed class TransactionEndpoints(
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var steps = await RequestBody.ReadAsync(context, timeouts.Default, memory, TransactionStepsParser.ParseBegin).ConfigureAwait(false);
+        var steps = await RequestBody.ReadAsync(context, timeouts.Default, memory, TransactionStepsParser.ParseBegin);
         KeptTransaction kept;
         string id;
         try
         {
-            (kept, id) = await transactions.BeginAsync(steps, ClientAccess.Of(context), context.RequestAborted).ConfigureAwait(false);
+            (kept, id) = await transactions.BeginAsync(steps, ClientAccess.Of(context), context.RequestAborted);
         }
         catch (RequestRejectedException e) when (e.Failure.Code == FailureCode.NotMaster)
         {
-            await Problem.ToResult(e.Failure, [new("master", schema.MasterAddress)]).ExecuteAsync(context).ConfigureAwait(false);
+            await Problem.ToResult(e.Failure, [new("master", schema.MasterAddress)]).ExecuteAsync(context);
             return;
         }
 
@@ -65,7 +65,7 @@ internal sealed class TransactionEndpoints(
                 isAnswered = !context.RequestAborted.IsCancellationRequested;
                 return Task.CompletedTask;
             });
-            await RunAsync(context, kept, steps, id, memory).ConfigureAwait(false);
+            await RunAsync(context, kept, steps, id, memory);
             isAnswered |= !context.RequestAborted.IsCancellationRequested;
         }
         finally
@@ -81,32 +81,30 @@ internal sealed class TransactionEndpoints(
     {
         using var slot = gates.Requests.Enter(context);
         using var memory = budget.Open(ClientAccess.Of(context).Share);
-        var body = await RequestBody.ReadAsync(context, timeouts.Default, memory, bytes => bytes.ToArray()).ConfigureAwait(false);
+        var body = await RequestBody.ReadAsync(context, timeouts.Default, memory, bytes => bytes.ToArray());
         var steps = TransactionStepsParser.Parse(body);
         var stream = transactions.ReadId(id);
         if (stream.Node == topology.Self)
         {
             (var kept, steps) = transactions.Find(stream, context.Request.Headers[ViaHeader], steps, ClientAccess.Of(context));
-            await RunAsync(context, kept, steps, id, memory).ConfigureAwait(false);
+            await RunAsync(context, kept, steps, id, memory);
             return;
         }
 
         context.Request.Headers[ViaHeader] = transactions.ViaFor(stream);
-        if (await proxy.ForwardAsync(context, stream.Node, body).ConfigureAwait(false) is { } unanswered)
+        if (await proxy.ForwardAsync(context, stream.Node, body) is { } unanswered)
         {
-            await FailAsync(context, TransactionOutcome.WithoutOwner(steps, unanswered.Why)).ConfigureAwait(false);
+            await FailAsync(context, TransactionOutcome.WithoutOwner(steps, unanswered.Why));
         }
     }
 
     private async Task RunAsync(HttpContext context, KeptTransaction kept, TransactionSteps steps, string id, MemoryReservation memory)
     {
         var (started, transaction) = (Stopwatch.GetTimestamp(), kept.Transaction);
-        var outcome = await transactions
-            .RunAsync(kept, steps, ClientAccess.Of(context), memory, context.RequestAborted)
-            .ConfigureAwait(false);
+        var outcome = await transactions.RunAsync(kept, steps, ClientAccess.Of(context), memory, context.RequestAborted);
         if (outcome.Failure is not null)
         {
-            await FailAsync(context, outcome).ConfigureAwait(false);
+            await FailAsync(context, outcome);
             return;
         }
 
@@ -126,12 +124,12 @@ internal sealed class TransactionEndpoints(
         }
 
         json.WritePropertyName("results"u8);
-        await ResultJson.WriteResultsAsync(output, outcome.Results, asObjects, transaction.Options.HidesIds).ConfigureAwait(false);
+        await ResultJson.WriteResultsAsync(output, outcome.Results, asObjects, transaction.Options.HidesIds);
         SessionCountersJson.Write(json, outcome.Counters);
         json.WriteString("state"u8, outcome.State);
         ResultJson.WriteOrigin(json, outcome.Index, topology.Self.Value, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         json.WriteEndObject();
-        await output.EndAsync().ConfigureAwait(false);
+        await output.EndAsync();
     }
 
     private Task FailAsync(HttpContext context, TransactionOutcome outcome)

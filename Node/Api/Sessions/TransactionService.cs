@@ -73,7 +73,7 @@ internal sealed class TransactionService(
         try
         {
             var limit = timeouts.Of(steps.Timeout, options.Token);
-            failure = await transaction.BeginAsync(limit, isStatementNext: steps.Statements.Count > 0, cancellation).ConfigureAwait(false);
+            failure = await transaction.BeginAsync(limit, isStatementNext: steps.Statements.Count > 0, cancellation);
             var kept = failure is null ? new KeptTransaction(transaction) : throw new RequestRejectedException(failure);
             store.Keep(kept);
             return (kept, seal.Write(new(topology.Self, kept.Id, 0)));
@@ -121,7 +121,7 @@ internal sealed class TransactionService(
         CancellationToken cancellation
     )
     {
-        await kept.Gate.WaitAsync(cancellation).ConfigureAwait(false);
+        await kept.Gate.WaitAsync(cancellation);
         try
         {
             List<StatementResult> results = [];
@@ -129,8 +129,7 @@ internal sealed class TransactionService(
             if (failed is null && !steps.IsKeepAlive && kept is { IsRolledBack: false, CommittedIndex: null })
             {
                 (kept.Counters, kept.Transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
-                failed = await ExecuteAsync(kept, steps, results, memory, cancellation).ConfigureAwait(false)
-                    ?? await EndAsync(kept, steps, access).ConfigureAwait(false);
+                failed = await ExecuteAsync(kept, steps, results, memory, cancellation) ?? await EndAsync(kept, steps, access);
             }
 
             return failed is null
@@ -215,9 +214,7 @@ internal sealed class TransactionService(
                 );
             }
 
-            var outcome = await transaction
-                .RunAsync(statement with { Counters = kept.Counters }, limit, memory, cancellation)
-                .ConfigureAwait(false);
+            var outcome = await transaction.RunAsync(statement with { Counters = kept.Counters }, limit, memory, cancellation);
             kept.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? kept.Counters;
             if (outcome.Failure is { } failure)
             {
@@ -260,7 +257,7 @@ internal sealed class TransactionService(
 
         // Wait even if the client disconnects, because a repeated commit must get this result.
         var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
-        var result = await transaction.CommitAsync(steps.Id, limit, CancellationToken.None).ConfigureAwait(false);
+        var result = await transaction.CommitAsync(steps.Id, limit, CancellationToken.None);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             kept.IsRolledBack = transaction.IsOver && failure.Code != FailureCode.OutcomeUnknown;

@@ -33,7 +33,7 @@ internal sealed class ClusterFeed(StatusBuilder status) : BackgroundService
 
         try
         {
-            await foreach (var picture in channel.Reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+            await foreach (var picture in channel.Reader.ReadAllAsync(cancellationToken))
             {
                 yield return picture;
             }
@@ -64,8 +64,8 @@ internal sealed class ClusterFeed(StatusBuilder status) : BackgroundService
                     wanted = _wanted.Task;
                 }
 
-                await wanted.WaitAsync(stoppingToken).ConfigureAwait(false);
-                await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false);
+                await wanted.WaitAsync(stoppingToken);
+                await timer.WaitForNextTickAsync(stoppingToken);
                 Publish();
             }
         }

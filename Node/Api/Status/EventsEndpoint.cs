@@ -23,12 +23,12 @@ internal static class EventsEndpoint
         using var end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, lifetime.ApplicationStopping);
         try
         {
-            await foreach (var picture in feed.ListenAsync(end.Token).ConfigureAwait(false))
+            await foreach (var picture in feed.ListenAsync(end.Token))
             {
-                await response.Body.WriteAsync(_before, end.Token).ConfigureAwait(false);
-                await response.Body.WriteAsync(picture.WriteFor(ClientAccess.Of(context)), end.Token).ConfigureAwait(false);
-                await response.Body.WriteAsync(_after, end.Token).ConfigureAwait(false);
-                await response.Body.FlushAsync(end.Token).ConfigureAwait(false);
+                await response.Body.WriteAsync(_before, end.Token);
+                await response.Body.WriteAsync(picture.WriteFor(ClientAccess.Of(context)), end.Token);
+                await response.Body.WriteAsync(_after, end.Token);
+                await response.Body.FlushAsync(end.Token);
             }
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)

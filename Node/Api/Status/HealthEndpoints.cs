@@ -46,7 +46,7 @@ internal static class HealthEndpoints
 
     private static async Task<IResult> AnswerAsync(string what, HttpContext context, HealthCheckService checks, NodeMonitor monitor)
     {
-        var report = await checks.CheckHealthAsync(c => c.Tags.Contains(what), context.RequestAborted).ConfigureAwait(false);
+        var report = await checks.CheckHealthAsync(c => c.Tags.Contains(what), context.RequestAborted);
         var isGood = report.Status == HealthStatusOf.Good;
 
         // The reasons can name any database.

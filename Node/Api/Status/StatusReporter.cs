@@ -19,7 +19,7 @@ internal sealed class StatusReporter(RequestTimeouts timeouts, NodeMonitor monit
         using var timer = new PeriodicTimer(_interval);
         try
         {
-            for (var count = 1L; await timer.WaitForNextTickAsync(stoppingToken).ConfigureAwait(false); count++)
+            for (var count = 1L; await timer.WaitForNextTickAsync(stoppingToken); count++)
             {
                 monitor.Report(status.WriteReport());
                 if (count % ReportsPerSample == 0)
