@@ -11,7 +11,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Passes each message from a peer to the component that handles it. It has no state. Thread safe.</summary>
+/// <summary>Passes each message from a peer, or from this node, to the component that handles it. It has no state. Thread safe.</summary>
 internal sealed partial class PeerMessageRouter(
     RaftStorage storage,
     RaftLoop raft,

@@ -37,6 +37,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     private readonly MembershipRequests _memberRequests;
     private readonly MembershipWatch _membership;
     private readonly FormationWatch _formation;
+    private readonly PeerMessageRouter _router;
 
     /// <summary>Opens this node's files.</summary>
     /// <exception cref="NodeLockedException">Another process uses the folder.</exception>
@@ -97,13 +98,13 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             var incarnation = runtime.NextRandom();
             Pending = new(Id, incarnation, options.Writes, runtime)
             {
-                Forward = Forward,
+                Forward = Send,
                 DescribeQuorum = Availability.DescribeQuorum,
                 RefusalOf = write =>
                     write.Operation is { } operation ? Directory.RefusalOf(operation, Applied.Rules.Protocol) : Disks.RefusalOf(write),
                 LeaderlessMax = options.RequestTimeout,
             };
-            LeaderCalls = new(options.Writes.ResendInterval, State, runtime, Forward);
+            LeaderCalls = new(options.Writes.ResendInterval, State, runtime, Send);
 
             // Content
             var local = new LocalComparisons(
@@ -112,7 +113,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Log.LastIndex,
                 Copies,
                 database => RepairStatus!.FindObstacle(database),
-                SendVerification,
+                Send,
                 runtime,
                 LogVerifyProblem
             );
@@ -120,7 +121,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Directory,
                 Databases,
                 (operation, caller) => Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, Timeouts.NewDeadline()),
-                SendVerification,
+                Send,
                 peer => transport.StateOf(peer).IsConnected,
                 local,
                 runtime
@@ -181,7 +182,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             var stopped = new CancellationTokenSource();
 
             // The leader's writes
-            var responder = new WriteResponder(Id, transport, Pending, this);
             var transactions = new LeaderTransactions(
                 Databases,
                 queue,
@@ -191,7 +191,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 options.Transactions,
                 instruments,
                 runtime,
-                responder.Reply
+                Send
             )
             {
                 OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
@@ -199,9 +199,9 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 KeepsDamaged = Damage.KeepsDamaged,
                 FollowerRoom = () => Disks.FollowerRoom,
             };
-            Writes = new(Log, queue, Scheduler, transactions, responder, Authority, Disks, _retention);
+            Writes = new(Log, queue, Scheduler, transactions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
-            var answers = new BatchAnswers(Id, Raft, queue, responder, logger, stopped.Token);
+            var answers = new BatchAnswers(Id, Raft, queue, Send, logger, stopped.Token);
             var runner = new BatchRunner(Id, Databases, Scheduler, queue, transactions, admission, answers, options);
             var proposer = new EntryProposer(Databases, Raft, Scheduler, Applied, Directory, clock, Disks, options);
             var batches = new BatchExecutor(
@@ -299,7 +299,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             _membership = new(cluster, Directory, own, Raft, Members, logger);
 
             // Messages
-            var router = new PeerMessageRouter(
+            _router = new(
                 Log,
                 Raft,
                 Writes,
@@ -317,7 +317,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 logger
             );
             var introduction = new PeerIntroduction(incarnation, cluster, options, time, Log, Databases, Applied, Health, own);
-            transport.Introduce(introduction.Create, router.Receive);
+            transport.Introduce(introduction.Create, _router.Receive);
             transport.Expelled = Members.Expel;
             State.Stopping.Register(() =>
             {
@@ -516,8 +516,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         Requests.Done(snapshot, isInstalled);
     }
 
-    void IWriteEvents.TransactionAnswered(TransactionReply reply) => LeaderCalls.Answered(reply);
-
     void IVerificationEvents.Finished(VerificationResult result, bool isOfContent) => _verdicts.OnVerified(result, isOfContent);
 
     /// <summary>Creates the Raft core with the state in the log.</summary>
@@ -539,39 +537,16 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             Upstream = cluster.Upstream,
         };
 
-    private void SendVerification(NodeId to, PeerMessage message)
+    /// <summary>Sends a message to a node. This node gets it on the calling thread, without encoding.</summary>
+    private void Send(NodeId to, PeerMessage message)
     {
         if (to == Id)
         {
-            Verifier.Receive(to, (VerificationMessage)message);
+            _router.Receive(Id, message);
         }
         else
         {
             _transport.Send(to, message);
-        }
-    }
-
-    private void Forward(NodeId leader, ForwardedWrite write)
-    {
-        if (leader == Id)
-        {
-            Writes.Enqueue(write);
-        }
-        else
-        {
-            _transport.Send(leader, write);
-        }
-    }
-
-    private void Forward(NodeId leader, TransactionRequest request)
-    {
-        if (leader == Id)
-        {
-            Writes.Enqueue(Id, request);
-        }
-        else
-        {
-            _transport.Send(leader, request);
         }
     }
 

@@ -5,6 +5,7 @@ using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Telemetry;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
@@ -18,7 +19,7 @@ internal sealed class BatchAnswers(
     NodeId self,
     RaftLoop raft,
     WriteQueue queue,
-    WriteResponder responder,
+    Action<NodeId, PeerMessage> send,
     ILogger logger,
     CancellationToken stopped
 )
@@ -98,7 +99,7 @@ internal sealed class BatchAnswers(
                     break;
                 case WriteOutcome.Duplicate { Index: var index, Results: var results }:
                     queue.Forget(id, batch.Term);
-                    responder.Remember(new(id, batch.Term, indexOf(index), results));
+                    send(new(id.Node), new WriteDuplicate(id, batch.Term, indexOf(index), results));
                     break;
                 default:
                     throw new UnreachableException(outcome.GetType().Name);
@@ -110,18 +111,17 @@ internal sealed class BatchAnswers(
     public void Refuse(QueuedWrite write, Term term, Failure failure)
     {
         queue.Refuse(write.Command.Id, failure, term);
-        responder.Refuse(write.Command.Id, term, failure);
+        send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, term, failure));
     }
 
     /// <summary>Refuses the write at which this node stops. It must not be sent to the next leader, which would stop as well.</summary>
-    public void RefuseFatal(QueuedWrite write, Term term) =>
-        responder.Refuse(
-            write.Command.Id,
-            term,
-            new(
-                FailureCode.SqlError,
-                "The leader stopped while it executed this write. The write was not executed. Do not "
-                    + $"send it again unchanged; see the log of node {self}."
-            )
+    public void RefuseFatal(QueuedWrite write, Term term)
+    {
+        var failure = new Failure(
+            FailureCode.SqlError,
+            "The leader stopped while it executed this write. The write was not executed. Do not "
+                + $"send it again unchanged; see the log of node {self}."
         );
+        send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, term, failure));
+    }
 }

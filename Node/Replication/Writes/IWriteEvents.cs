@@ -2,7 +2,6 @@ using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Snapshots;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
@@ -40,7 +39,4 @@ internal interface IWriteEvents
 
     /// <summary>A snapshot was installed, or was no longer needed.</summary>
     void SnapshotDone(ReceivedSnapshot snapshot, bool isInstalled);
-
-    /// <summary>The leader, which is this node, responded to a transaction of its own client.</summary>
-    void TransactionAnswered(TransactionReply reply);
 }

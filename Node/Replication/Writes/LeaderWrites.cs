@@ -9,12 +9,13 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>Where the writes and transactions of all nodes arrive at the leader, and wait for their lanes. Thread safe.</summary>
+/// <param name="send">Sends a message to a node, which may be this one.</param>
 internal sealed class LeaderWrites(
     RaftStorage log,
     WriteQueue queue,
     WriteScheduler scheduler,
     LeaderTransactions transactions,
-    WriteResponder responder,
+    Action<NodeId, PeerMessage> send,
     Authority authority,
     DiskMonitor disks,
     LogRetention retention
@@ -35,7 +36,7 @@ internal sealed class LeaderWrites(
         write = write.Command.AsOf is null ? write with { Command = write.Command with { AsOf = log.LastIndex.Value } } : write;
         if (scheduler.Enqueue(write) is { } refusal)
         {
-            responder.Refuse(write.Command.Id, write.Term, refusal);
+            send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, write.Term, refusal));
         }
     }
 
@@ -71,7 +72,8 @@ internal sealed class LeaderWrites(
         foreach (var (id, term, failure) in ended.Concat(scheduler.Sweep(log.EntryBytes, isStalled, retention.TailBytes)))
         {
             // A write that has timed out behind a lane without room should name that cause.
-            responder.Refuse(id, term, (isStalled && failure.Code == FailureCode.Timeout ? disks.RefusalOfAll() : null) ?? failure);
+            var full = isStalled && failure.Code == FailureCode.Timeout ? disks.RefusalOfAll() : null;
+            send(new(id.Node), new WriteRefused(id, term, full ?? failure));
         }
 
         transactions.Sweep(mayAuthorize);
