@@ -201,22 +201,24 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             };
             Writes = new(Log, queue, Scheduler, transactions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
-            var answers = new BatchAnswers(Id, Raft, queue, Send, logger, stopped.Token);
-            var runner = new BatchRunner(Id, Databases, Scheduler, queue, transactions, admission, answers, options);
-            var proposer = new EntryProposer(Databases, Raft, Scheduler, Applied, Directory, clock, Disks, options);
             var batches = new BatchExecutor(
+                Databases,
+                Raft,
                 Scheduler,
                 queue,
                 transactions,
                 admission,
-                runner,
-                proposer,
-                answers,
+                Applied,
+                Directory,
+                clock,
+                Disks,
+                Send,
                 errors,
+                options,
                 instruments,
-                time
+                logger,
+                stopped.Token
             );
-            var committer = new BatchCommitter(Databases, Scheduler, transactions, Applied, answers, instruments, time);
 
             // Entries and copies, on every node
             var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Health, instruments, runtime, logger);
@@ -230,8 +232,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Scheduler,
                 transactions,
                 batches,
-                proposer,
-                committer,
                 entries,
                 divergent,
                 remover,

@@ -1,31 +1,62 @@
+using System.Diagnostics;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Members;
+using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Telemetry;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Executes clients' writes at the leader: takes the waiting ones of a database, has them run in one open SQLite transaction, and decides
-/// whether they become a log entry. An operation is only tried, and replayed once it is committed. All workers use it at once.
+/// Makes the leader's log entries (ADR 1). It takes the waiting writes of a database, executes them in one open SQLite transaction,
+/// proposes those that have succeeded, and commits the transaction when the log has committed the entry. An operation is only tried, and
+/// replayed once it is committed. All workers use it at once.
+/// <para>It answers only the writes that get no entry: those that failed, and repetitions of earlier ones. The clients' nodes answer all
+/// others when they apply the entry.</para>
 /// </summary>
+/// <param name="disks">Scales the limits that an entry records to the size of the disk.</param>
+/// <param name="send">Sends a message to a node, which may be this one.</param>
+/// <param name="stopped">Cancelled when the node stops.</param>
 internal sealed class BatchExecutor(
+    DatabaseSet databases,
+    RaftLoop raft,
     WriteScheduler scheduler,
     WriteQueue queue,
     LeaderTransactions transactions,
     WriteAdmission admission,
-    BatchRunner runner,
-    EntryProposer proposer,
-    BatchAnswers answers,
+    AppliedState applied,
+    MemberDirectory directory,
+    EntryClock clock,
+    DiskMonitor disks,
+    Action<NodeId, PeerMessage> send,
     InternalErrors errors,
+    ReplicationOptions options,
     NodeInstruments instruments,
-    TimeProvider time
+    ILogger logger,
+    CancellationToken stopped
 )
 {
+    /// <summary>
+    /// A write may delay the others in its batch this far beyond their time limits. Their nodes wait twice as long for the answer.
+    /// </summary>
+    private static readonly TimeSpan _overrunMax = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>Statements may run on top of an entry that took at most this long.</summary>
+    private static readonly TimeSpan _repeatableMax = TimeSpan.FromMilliseconds(100);
+
+    private readonly TimeProvider _time = options.Runtime.Time;
+    private readonly EntrySeeds _seeds = new(options.Runtime);
+
     /// <summary>Proposes the waiting writes of a lane that fit into one batch.</summary>
     public void Execute(Worker worker, WriteStep.Execute step)
     {
-        var batch = new ExecutedBatch(step.Scope!, step.Term, time.GetTimestamp());
+        var batch = new ExecutedBatch(step.Scope!, step.Term, _time.GetTimestamp());
         using var running = new RunningBatch(worker.Interruption);
         var candidates = queue.Take(batch.Scope.Lane, step.Operation, step.Term, running);
         if (candidates.Count == 0)
@@ -33,10 +64,10 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        var context = proposer.NewContext();
+        var context = NewContext();
         try
         {
-            Execute(worker, step, candidates, new(batch, admission.Rules, running), context);
+            Execute(worker, step, candidates, new(batch, applied.Rules, running), context);
         }
         catch (Exception e) when (batch.ProposedAt == 0)
         {
@@ -51,7 +82,7 @@ internal sealed class BatchExecutor(
             errors.Contain(batch.Scope.Lane, e);
             if (writes is [var culprit])
             {
-                answers.Refuse(culprit, batch.Term, InternalErrors.Failure);
+                Refuse(culprit, batch.Term, InternalErrors.Failure);
             }
             else
             {
@@ -61,13 +92,94 @@ internal sealed class BatchExecutor(
         }
     }
 
+    /// <summary>Commits this node's proposal to its database.</summary>
+    /// <exception cref="ReplayMismatchException">SQLite rejected the commit. The caller rolls back.</exception>
+    public void Commit(Worker worker, OpenEntry entry)
+    {
+        var (batch, transaction) = (entry.Batch!, entry.Transaction!);
+        instruments.EntryCommitted(_time.GetElapsedTime(batch.ProposedAt));
+        EndSpans("replicate", entry, batch.ProposedAt);
+        foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
+        {
+            transactions.Committed(write.Command);
+        }
+
+        var (started, assumedIndex) = (_time.GetTimestamp(), transaction.Context.Index);
+        transaction.Renumber(entry.Index.Value);
+        databases.Commit(transaction);
+        applied.Count(batch.Succeeded.Count);
+        instruments.EntryApplied(_time.GetElapsedTime(started));
+        EndSpans("apply", entry, started);
+        scheduler.Applied(worker, entry);
+        AnswerUnlogged(batch, index => index == assumedIndex ? entry.Index : new(index));
+    }
+
+    /// <summary>Proposes a configuration.</summary>
+    /// <param name="worker">Has the cluster's lane.</param>
+    /// <param name="term">The term in which this node leads.</param>
+    /// <param name="proposal">The configuration. It is dropped if it lacks a node that has become the master in the meantime.</param>
+    public void Configure(Worker worker, Term term, ProposedMembership proposal)
+    {
+        if (proposal.Membership.Find(applied.Rules.Master) is not null)
+        {
+            raft.Propose(term, proposal.Membership, proposal.Basis, Open(worker, new(EntryScope.Cluster, term, _time.GetTimestamp())));
+        }
+    }
+
+    /// <summary>
+    /// Proposes the cluster's id. If it starts from a backup, the entry before marks it as restoring, so no client writes.
+    /// </summary>
+    /// <param name="worker">Has all lanes.</param>
+    /// <param name="term">The term in which this node leads.</param>
+    public void Form(Worker worker, Term term)
+    {
+        LogCommand command = new BootstrapCommand(options.Runtime.NewGuid(), databases.Library.Fingerprint)
+        {
+            SchemaPolicy = options.SchemaPolicy,
+            Protocol = directory.FindFirstProtocol(),
+        };
+        var scope = EntryScope.All;
+        if (options.StartsFromBackup && applied.Rules.Phase == ClusterPhase.Unformed)
+        {
+            var create = new WriteCommand
+            {
+                Id = new(directory.Self.Value, 0, 0),
+                Operation = new CreateDatabaseOperation(DatabaseName.RestoreMarker, IfNotExists: true),
+            };
+            command = new WriteBatch(clock.Next(databases.LastTimeMs), 0, [new(create, default)])
+            {
+                Scope = scope = EntryScope.Of(create, databases.Names),
+                Previous = databases.PositionOf(DatabaseName.Cluster),
+                ChangesBytesMax = options.Writes.ChangesBytesMax,
+            };
+        }
+
+        raft.Propose(term, LogCommandCodec.Encode(command), Open(worker, new(scope, term, _time.GetTimestamp())));
+    }
+
+    /// <summary>The context in which the writes of a new entry run.</summary>
+    /// <remarks>
+    /// Time and seed are part of the entry. If each node used its own, CURRENT_TIMESTAMP and random() would give every replica other rows.
+    /// The index is only a guess, which is right unless other lanes write too; the commit corrects it.
+    /// </remarks>
+    private EntryContext NewContext() =>
+        new(
+            raft.CommitIndex.Next.Value,
+            clock.Next(databases.LastTimeMs),
+            _seeds.Next(),
+            disks.Scale(options.Writes.ChangesBytesMax),
+            disks.RememberedBytesMax,
+            applied.Rules.Protocol
+        );
+
+    /// <summary>Executes a batch, and decides whether it becomes a log entry.</summary>
     /// <param name="candidates">The writes. Emptied once the batch has the outcomes of all that were not put back.</param>
     private void Execute(Worker worker, WriteStep.Execute step, List<QueuedWrite> candidates, BatchRun run, EntryContext context)
     {
         var batch = run.Batch;
         try
         {
-            runner.ExecuteInOrder(candidates, run, context);
+            ExecuteInOrder(candidates, run, context);
             candidates.Clear();
         }
         finally
@@ -75,14 +187,14 @@ internal sealed class BatchExecutor(
             queue.EndRun(batch.Scope.Lane);
         }
 
-        answers.RefuseForLackOfRoom(batch);
+        RefuseForLackOfRoom(batch);
         var (isInterrupted, operation) = (
             run.Interruption.IsCancellationRequested,
             batch.Succeeded.FirstOrDefault().Write?.Command.Operation
         );
         if (isInterrupted && worker.IsAborted)
         {
-            answers.Abort(batch);
+            Abort(batch);
         }
         else if (isInterrupted || admission.HasLostRights(run))
         {
@@ -94,7 +206,7 @@ internal sealed class BatchExecutor(
             // Errors enter no log, so nothing proves that this node still leads. A deposed leader that is cut off could report a violated
             // UNIQUE constraint for a row that the new leader has long deleted. So a majority must confirm it first.
             batch.Transaction?.Rollback();
-            answers.AnswerOnceStillLeader(batch);
+            AnswerOnceStillLeader(batch);
         }
         else if (step.IsTrial)
         {
@@ -109,13 +221,370 @@ internal sealed class BatchExecutor(
                 transactions.DatabaseGone(gone);
             }
 
-            instruments.BatchExecuted(batch.Succeeded.Count, time.GetElapsedTime(batch.BegunAt));
+            instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(batch.BegunAt));
             foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
             {
                 transactions.Committing(write.Command);
             }
 
-            proposer.Propose(worker, batch, context);
+            Propose(worker, batch, context);
         }
     }
+
+    /// <summary>Executes the writes that fit into the batch, and puts the others back.</summary>
+    private void ExecuteInOrder(List<QueuedWrite> candidates, BatchRun run, EntryContext context)
+    {
+        var (batch, lane) = (run.Batch, run.Batch.Scope.Lane);
+
+        batch.Refusal = admission.RefusalOfBatch(candidates, lane);
+        var urgent = candidates.Select(write => write.Deadline).Aggregate((one, other) => one.Earlier(other));
+        while (true)
+        {
+            var started = _time.GetTimestamp();
+            batch.Transaction = batch.Refusal is not null
+                ? null
+                : databases.Begin(lane, context)
+                    ?? throw new DatabaseTamperedException(
+                        $"The database {databases.PathOf(lane)} has later entries than the log: it was replaced by another file.",
+                        databases.PathOf(lane)
+                    );
+            var settledCount = batch.Unlogged.Count;
+            var (executedCount, isPostponed) = (0, false);
+            while (
+                executedCount < candidates.Count
+                && !IsLost()
+                && (executedCount == 0 || _time.GetElapsedTime(started) < options.Writes.BatchTimeMax)
+            )
+            {
+                if (!TryExecute(candidates[executedCount], run, urgent))
+                {
+                    (candidates[executedCount], isPostponed) = (candidates[executedCount] with { RunsAlone = true }, true);
+                    break;
+                }
+
+                executedCount++;
+            }
+
+            if (!IsLost())
+            {
+                PutBack(from: executedCount);
+                return;
+            }
+
+            // The last write has rolled back the whole transaction. All results in this batch are void; the other writes are executed
+            // again without it.
+            batch.Transaction!.Rollback();
+            var culprit = batch.Unlogged.LastOrDefault();
+            batch.Succeeded.Clear();
+            batch.Unlogged.RemoveRange(settledCount, batch.Unlogged.Count - settledCount);
+            if (isPostponed)
+            {
+                PutBack(from: executedCount);
+            }
+            else if (executedCount == 1 || culprit.Outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
+            {
+                batch.Unlogged.Add(culprit);
+                candidates.RemoveAt(executedCount - 1);
+            }
+            else
+            {
+                // The failure may depend on one of the others, so this write is executed again too: first in the next batch, where only
+                // committed data affects it.
+                PutBack(from: executedCount - 1);
+            }
+        }
+
+        bool IsLost() => batch.Transaction is { Writer.TransactionLost: true };
+
+        void PutBack(int from)
+        {
+            queue.PutBack(candidates[from..], batch.Term);
+            candidates.RemoveRange(from, candidates.Count - from);
+        }
+    }
+
+    /// <summary>Executes a write, and adds its outcome to the batch.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="run">Its batch.</param>
+    /// <param name="urgent">The first deadline in the batch. Its writes cannot be answered while another one runs.</param>
+    /// <returns>False if the write was interrupted to keep that deadline, and must be executed alone.</returns>
+    private bool TryExecute(QueuedWrite write, BatchRun run, Deadline urgent)
+    {
+        var (batch, limit) = (run.Batch, write.Deadline.Remaining);
+        if (limit == TimeSpan.Zero)
+        {
+            batch.Unlogged.Add((write, new WriteOutcome.Failed(scheduler.TimedOut(write.Command, blocker: null))));
+            return true;
+        }
+
+        run.Running.Current = write.Command;
+        if ((write.IsCancelled.Value ? ActivityItem.Cancellation("write") : admission.RefusalOf(write.Command, run.Rules)) is { } refusal)
+        {
+            batch.Unlogged.Add((write, new WriteOutcome.Failed(refusal)));
+            return true;
+        }
+
+        var rights = admission.RightsOf(write, run);
+        var isShortened = write.Command.Operation is null && limit > urgent.Remaining + _overrunMax;
+        limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
+        var started = _time.GetTimestamp();
+        WriteOutcome outcome;
+        try
+        {
+            outcome = write.Command.Interactive is null
+                ? ExecuteWrite(write.Command, batch, rights, limit)
+                : ExecuteCommit(ref write, run, rights, limit);
+        }
+        catch (Exception e)
+            when (e is not (DatabaseTamperedException or StorageFailedException { IsOfFile: true }) && !InternalErrors.IsBug(e))
+        {
+            RefuseFatal(write, batch.Term);
+            throw;
+        }
+
+        if (isShortened && outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
+        {
+            return false;
+        }
+
+        NodeTracing.Ended("execute", write.Trace, _time.GetElapsedTime(started));
+        if (outcome is WriteOutcome.Succeeded succeeded)
+        {
+            // Other nodes get the results for their clients when they execute the entry.
+            batch.Succeeded.Add((write, write.Command.Id.Node == directory.Self.Value ? succeeded : succeeded with { Results = [] }));
+        }
+        else
+        {
+            batch.Unlogged.Add((write, outcome));
+        }
+
+        return true;
+    }
+
+    private WriteOutcome ExecuteWrite(WriteCommand write, ExecutedBatch batch, WriteRights rights, TimeSpan limit) =>
+        batch.Transaction is { } entry
+            ? databases.Execute(entry, write, batch.Succeeded.Count, rights, limit)
+            : new WriteOutcome.Failed(batch.Refusal!);
+
+    /// <summary>Executes the statements of an interactive transaction, if they still have the results that its client saw.</summary>
+    /// <param name="write">The commit from the client's node. It receives the statements.</param>
+    private WriteOutcome ExecuteCommit(ref QueuedWrite write, BatchRun run, WriteRights rights, TimeSpan limit)
+    {
+        var (commit, entry, deadline) = (write.Command, run.Batch.Transaction, _time.DeadlineAfter(limit));
+        using var rows = options.Transactions.Memory.Open(commit.Caller.Share);
+        var failure = transactions.Find(commit, out var content)
+            ?? entry?.Writer.Confirm(
+                content!,
+                rights with
+                {
+                    MayChangeSchema = true,
+                    ResultBytesMax = options.Transactions.ResultBytesMax,
+                    ResultMemory = rows,
+                },
+                limit
+            );
+        if (content is not null)
+        {
+            transactions.CommitExecuted(commit, failure);
+        }
+
+        if ((content is null || failure is null) && transactions.TryCommitWithoutWrites(commit))
+        {
+            return new WriteOutcome.Duplicate([], entry?.Previous ?? 0);
+        }
+
+        if (failure is not null)
+        {
+            return new WriteOutcome.Failed(failure);
+        }
+
+        commit = commit with
+        {
+            Statements = content!.Statements,
+            Interactive = content.Context,
+            WithoutForeignKeys = content.WithoutForeignKeys,
+        };
+        write = write with { Command = commit, Master = content.Master };
+        rights = rights with { Expected = content.Effect, MayChangeSchema = run.Rules.MayChangeSchema(write.SchemaNode, commit.Client) };
+        var outcome = ExecuteWrite(commit, run.Batch, rights, deadline.Remaining);
+
+        // Another transaction had the same statements. The results that this one's client has seen are not committed.
+        return outcome is WriteOutcome.Duplicate { Index: var index }
+            ? new WriteOutcome.Failed(
+                new(
+                    FailureCode.IdReused,
+                    $"The id \"{commit.IdempotencyKey}\" was used in entry {index}. This transaction was rolled back; "
+                        + "use a new id for each commit."
+                )
+            )
+            : outcome;
+    }
+
+    /// <summary>Proposes the writes of a batch that have succeeded.</summary>
+    private void Propose(Worker worker, ExecutedBatch batch, EntryContext context)
+    {
+        var transaction = batch.Transaction!;
+        var content = new WriteBatch(
+            transaction.Context.TimeMs,
+            transaction.Context.Seed,
+            [.. batch.Succeeded.Select(s => new LoggedWrite(s.Write.Command, s.Outcome.Effect) { Summary = s.Outcome.Summary })]
+        )
+        {
+            Scope = batch.Scope,
+            Previous = transaction.Previous,
+            History = HistorySettingsOf(batch),
+            ChangesBytesMax = context.ChangesBytesMax!.Value,
+            RememberedBytesMax = context.RememberedBytesMax,
+            Protocol = context.Protocol,
+        };
+        if (batch.Scope.Lane == DatabaseName.Cluster)
+        {
+            // An operation stores its entry's index, for example as the identity of a new database, and the index is not known yet. So this
+            // was only a trial. The leader executes it again from the log, or its file would differ from the followers'.
+            transaction.Rollback();
+            batch.Transaction = null;
+        }
+
+        batch.AllowsStatements =
+            batch.Transaction is { Writer.MayShareCommit: true } && _time.GetElapsedTime(batch.BegunAt) <= _repeatableMax;
+        raft.Propose(batch.Term, LogCommandCodec.Encode(content), Open(worker, batch));
+    }
+
+    /// <summary>Reports an executed batch to the scheduler. Returns what the Raft loop calls with the result of the proposal.</summary>
+    private Action<LogIndex?> Open(Worker worker, ExecutedBatch batch)
+    {
+        var entry = batch.ToEntry(directory.Self, batch.Transaction?.MayRejectCommit != false);
+        batch.ProposedAt = _time.GetTimestamp();
+        scheduler.Opened(worker, entry);
+        return index => scheduler.Proposed(entry, index);
+    }
+
+    private HistorySettings? HistorySettingsOf(ExecutedBatch batch) =>
+        options.Writes.HistoryRowsMax == 0
+            ? null
+            : new(
+                Math.Min(options.Writes.HistoryRowsMax, disks.HistoryRowsMax),
+                (long)options.Writes.HistoryAgeMax.TotalMilliseconds,
+                batch.Succeeded.Select(s => s.Write.Command.Id.Node).Distinct().ToDictionary(n => n, n => directory.AddressOf(new(n)))
+            );
+
+    /// <summary>
+    /// Answers the writes that did not fit, at once. Other failures wait until this node is confirmed as the leader, and are sent to the
+    /// next one otherwise. But a write that has filled one disk must not go on to fill the others.
+    /// </summary>
+    private void RefuseForLackOfRoom(ExecutedBatch batch)
+    {
+        for (var i = 0; i < batch.Unlogged.Count; i++)
+        {
+            if (batch.Unlogged[i] is (var write, WriteOutcome.Failed { Failure: { Code: FailureCode.DiskFull } failure }))
+            {
+                batch.Unlogged.RemoveAt(i--);
+                Refuse(write, batch.Term, failure);
+            }
+        }
+    }
+
+    /// <summary>Fails all writes of an interrupted batch, which would otherwise be executed again on the new content.</summary>
+    private void Abort(ExecutedBatch batch)
+    {
+        var failed = new WriteOutcome.Failed(
+            new(
+                FailureCode.Conflict,
+                $"The write was stopped because the database \"{batch.Scope.Lane}\" is being dropped or restored. It has changed nothing."
+            )
+        );
+        QueuedWrite[] writes = [.. batch.Writes];
+        batch.Transaction?.Rollback();
+        batch.Succeeded.Clear();
+        batch.Unlogged.Clear();
+        batch.Unlogged.AddRange(writes.Select(write => (write, (WriteOutcome)failed)));
+        AnswerOnceStillLeader(batch);
+    }
+
+    /// <summary>
+    /// Answers a batch without log entry. No entry confirms that this node was still the leader when it read the data that the answers
+    /// depend on, so a read round does. If this node is no longer the leader, the clients' nodes send the writes to the new one.
+    /// </summary>
+    private void AnswerOnceStillLeader(ExecutedBatch batch)
+    {
+        if (batch.Unlogged.Count == 0)
+        {
+            return;
+        }
+
+        _ = AnswerAsync().LogFailureAsync(logger, "Answering writes without a log entry");
+
+        async Task AnswerAsync()
+        {
+            var confirmed = raft.ReadIndexAsync(stopped);
+
+            // A single node confirms at once, but the worker must end its step first.
+            await Task.Yield();
+            await confirmed.SuppressThrowing();
+            if (confirmed.IsCompletedSuccessfully && raft.Leadership.Leads(batch.Term))
+            {
+                AnswerUnlogged(batch, index => new(index));
+            }
+        }
+    }
+
+    /// <summary>Answers the writes of a batch that are not in its entry.</summary>
+    /// <param name="batch">The batch.</param>
+    /// <param name="indexOf">Returns the entry of a duplicate's first attempt, which may be in this batch.</param>
+    private void AnswerUnlogged(ExecutedBatch batch, Func<long, LogIndex> indexOf)
+    {
+        foreach (var (write, outcome) in batch.Unlogged)
+        {
+            var id = write.Command.Id;
+            switch (outcome)
+            {
+                case WriteOutcome.Failed { Failure: var failure }:
+                    Refuse(write, batch.Term, failure);
+                    break;
+                case WriteOutcome.Duplicate { Index: var index, Results: var results }:
+                    queue.Forget(id, batch.Term);
+                    send(new(id.Node), new WriteDuplicate(id, batch.Term, indexOf(index), results));
+                    break;
+                default:
+                    throw new UnreachableException(outcome.GetType().Name);
+            }
+        }
+    }
+
+    /// <summary>Fails a write at once. Its repetitions get the same answer.</summary>
+    private void Refuse(QueuedWrite write, Term term, Failure failure)
+    {
+        queue.Refuse(write.Command.Id, failure, term);
+        send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, term, failure));
+    }
+
+    /// <summary>Refuses the write at which this node stops. It must not be sent to the next leader, which would stop as well.</summary>
+    private void RefuseFatal(QueuedWrite write, Term term)
+    {
+        var failure = new Failure(
+            FailureCode.SqlError,
+            "The leader stopped while it executed this write. The write was not executed. Do not "
+                + $"send it again unchanged; see the log of node {directory.Self}."
+        );
+        send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, term, failure));
+    }
+
+    private void EndSpans(string name, OpenEntry entry, long started)
+    {
+        if (!NodeTracing.IsOn)
+        {
+            return;
+        }
+
+        foreach (var (write, _) in entry.Batch!.Succeeded)
+        {
+            NodeTracing.Ended(name, write.Trace, _time.GetElapsedTime(started), entry.Index.Value);
+        }
+    }
+}
+
+/// <summary>A batch while it is executed, with the rules that apply to all its writes.</summary>
+internal sealed record BatchRun(ExecutedBatch Batch, WriteRules Rules, RunningBatch Running)
+{
+    public CancellationToken Interruption => Running.Interruption;
 }

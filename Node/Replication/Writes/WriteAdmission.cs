@@ -29,9 +29,6 @@ internal sealed class WriteAdmission(
 
     private readonly Func<DiskRoom?> _followerRoom = () => disks.FollowerRoom;
 
-    /// <summary>The rules for a batch that begins now.</summary>
-    public WriteRules Rules => applied.Rules;
-
     /// <summary>Why no write of a batch may open its database, or null.</summary>
     public Failure? RefusalOfBatch(List<QueuedWrite> candidates, string lane)
     {

@@ -15,8 +15,6 @@ internal sealed class WriteSteps(
     WriteScheduler scheduler,
     LeaderTransactions transactions,
     BatchExecutor batches,
-    EntryProposer proposer,
-    BatchCommitter committer,
     EntryApplier entries,
     DivergentEntries divergent,
     BadFileRemover remover,
@@ -118,10 +116,10 @@ internal sealed class WriteSteps(
                 transactions.Run(scope!.Lane, open, worker.Interruption);
                 break;
             case WriteStep.Form(var term):
-                proposer.Form(worker, term);
+                batches.Form(worker, term);
                 break;
             case WriteStep.Configure(var term, var proposal):
-                proposer.Configure(worker, term, proposal);
+                batches.Configure(worker, term, proposal);
                 break;
             case WriteStep.Replay(var next):
                 entries.Replay(worker, next);
@@ -131,7 +129,7 @@ internal sealed class WriteSteps(
                 break;
             case WriteStep.Commit({ Batch: not null } entry):
                 transactions.EntryDecided(entry.Scope.Lane);
-                committer.Commit(worker, entry);
+                batches.Commit(worker, entry);
                 break;
             case WriteStep.Commit(var entry):
                 entries.Commit(worker, entry);
