@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication;
 
 /// <summary>Connects the parts for offline writes with each other and with the replica (ADR 39). Thread safe.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "ClusterNode disposes the copies after its loops; the container would do it earlier.")]
-internal sealed class OfflineService : IOfflineHost
+internal sealed class OfflineService
 {
     private readonly Replica _replica;
     private readonly WriteService _writes;
@@ -53,13 +53,19 @@ internal sealed class OfflineService : IOfflineHost
     /// <inheritdoc cref="TentativeCopies"/>
     public TentativeCopies Copies { get; }
 
-    bool IOfflineHost.HasLeader => _replica.Raft is { Leadership.Leader: not null, LacksMajority: false };
+    /// <summary>Whether this node knows a leader.</summary>
+    public bool HasLeader => _replica.Raft is { Leadership.Leader: not null, LacksMajority: false };
 
-    bool IOfflineHost.IsUpToDate => _isUpToDate;
+    /// <summary>Whether it has also caught up, so that it knows the current tokens.</summary>
+    public bool IsUpToDate => _isUpToDate;
 
     /// <summary>Why this node serves no clients, or null.</summary>
     public Failure? Refusal => _replica.Availability.Refusal(DatabaseName.Cluster);
 
+    /// <summary>
+    /// Distinguishes a database from earlier ones with its name, and from those of other clusters. It describes this node's replica, so it
+    /// also changes when that first gets the database.
+    /// </summary>
     public string IdOf(string database) => $"{_replica.Applied.ClusterId:N}/{_replica.Databases.CreationOf(database) ?? 0}";
 
     /// <summary>Called every few dozen milliseconds.</summary>
@@ -73,9 +79,13 @@ internal sealed class OfflineService : IOfflineHost
         Copies.Sweep(Writer.IsCutOff, database => _replica.Health.CanServe(database) && !_replica.Disks.Room.IsStalled);
     }
 
-    ulong IOfflineHost.CreateSeed() => _seeds.Next();
+    /// <summary>Returns a seed for the random numbers of a write.</summary>
+    public ulong CreateSeed() => _seeds.Next();
 
-    async Task<WriteResult> IOfflineHost.WriteAsync(
+    /// <summary>Replicates a write. If it is done, this node has it even if it starts alone after a power failure.</summary>
+    /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
+    /// <param name="abandoned">Ends the wait with what is known about the write.</param>
+    public async Task<WriteResult> WriteAsync(
         WriteCommand write,
         TimeSpan timeout,
         MemoryReservation? memory,
@@ -92,9 +102,14 @@ internal sealed class OfflineService : IOfflineHost
         return result;
     }
 
-    Task<WriteResult> IOfflineHost.QueueAsync(WriteCommand write, TimeSpan timeout) => KeepLocallyAsync(_writes.QueueAsync(write, timeout));
+    /// <summary>The same with the order of <see cref="WriteService.QueueAsync"/>.</summary>
+    public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout) => KeepLocallyAsync(_writes.QueueAsync(write, timeout));
 
-    async Task<WriteResult> IOfflineHost.ExecuteTentativelyAsync(
+    /// <summary>Executes a write on the committed data and the waiting writes. Writes to one database take turns.</summary>
+    /// <param name="keep">Called during the turn if the write has succeeded and is not read-only. Returns the answer for the client. If
+    /// that is not tentative, the write is undone.</param>
+    /// <returns>The result of <paramref name="keep"/>, or another answer for the client.</returns>
+    public async Task<WriteResult> ExecuteTentativelyAsync(
         WriteCommand write,
         TimeSpan timeout,
         Func<WriteResult.Tentative, WriteResult> keep

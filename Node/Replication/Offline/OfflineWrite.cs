@@ -29,7 +29,7 @@ internal sealed record OfflineWrite(string Id, WriteCommand Command, IReadOnlyLi
     /// <summary>Its time limit.</summary>
     public TimeSpan Timeout { get; init; }
 
-    /// <inheritdoc cref="IOfflineHost.IdOf"/>
+    /// <inheritdoc cref="OfflineService.IdOf"/>
     public string DatabaseId { get; init; } = "";
 
     /// <inheritdoc cref="ReceiptStore.RequestOf"/>

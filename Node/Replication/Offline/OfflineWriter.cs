@@ -12,7 +12,7 @@ namespace DistDb.Node.Replication.Offline;
 /// Handles writes with <c>"offline": true</c>: replicates them if it can, and otherwise puts them into the outbox. Thread safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The sources need no disposal.")]
-internal sealed class OfflineWriter(Outbox outbox, IOfflineHost host, OfflineOptions options, NodeRuntime runtime)
+internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineOptions options, NodeRuntime runtime)
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(10);
 

@@ -13,7 +13,7 @@ namespace DistDb.Node.Replication.Offline;
 /// <param name="requestTimeout">The time limit of a fence, and the shortest one of a write.</param>
 internal sealed partial class OutboxSubmitter(
     Outbox outbox,
-    IOfflineHost host,
+    OfflineService host,
     OfflineOptions options,
     TimeSpan requestTimeout,
     NodeRuntime runtime,

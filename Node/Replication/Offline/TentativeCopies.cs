@@ -79,7 +79,7 @@ internal sealed class TentativeCopies(
         return (turn.Copy?.Lease(), turn.Index, turn.Failure);
     }
 
-    /// <inheritdoc cref="IOfflineHost.ExecuteTentativelyAsync"/>
+    /// <inheritdoc cref="OfflineService.ExecuteTentativelyAsync"/>
     public async Task<WriteResult> ExecuteAsync(WriteCommand write, Deadline deadline, Func<WriteResult.Tentative, WriteResult> keep)
     {
         // An outdated copy may lack a table or a parent row that the client already knows of. A current one is used again.
