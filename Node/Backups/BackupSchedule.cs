@@ -41,7 +41,7 @@ internal sealed partial class BackupSchedule(
 
     private readonly ILogger _logger = logger;
     private BackupName? _newest;
-    private volatile TargetFailure? _lastFailure;
+    private volatile FailureStatus? _lastFailure;
     private long _nextAtMs;
 
     /// <summary>Whether the cluster waits for its first data, without which no backup is made.</summary>
@@ -59,7 +59,7 @@ internal sealed partial class BackupSchedule(
     public BackupScheduleOptions Options => options;
 
     /// <summary>The last failure since the node's start, or null. Thread safe.</summary>
-    public TargetFailure? LastFailure => _lastFailure;
+    public FailureStatus? LastFailure => _lastFailure;
 
     /// <summary>The time of the next attempt; in the past during one, and null before the first. Thread safe.</summary>
     public DateTimeOffset? NextAt => Volatile.Read(ref _nextAtMs) is > 0 and var ms ? DateTimeOffset.FromUnixTimeMilliseconds(ms) : null;
@@ -78,7 +78,7 @@ internal sealed partial class BackupSchedule(
                 while (due is { } at && time.GetUtcNow() is var now && at > now)
                 {
                     // The target responds and has a recent backup, possibly of another node.
-                    _lastFailure = TargetFailure.Resolve(_lastFailure);
+                    _lastFailure = FailureStatus.Resolve(_lastFailure);
                     await Task.Delay(at - now < _waitMax ? at - now : _waitMax, time, stoppingToken);
                 }
 
@@ -132,7 +132,7 @@ internal sealed partial class BackupSchedule(
         if (NewestAt > _lastFailure?.At && NewestAt <= time.GetUtcNow())
         {
             // Another node has made a backup since. This one may never get the turn.
-            _lastFailure = TargetFailure.Resolve(_lastFailure);
+            _lastFailure = FailureStatus.Resolve(_lastFailure);
         }
 
         return NewestAt;
@@ -195,7 +195,7 @@ internal sealed partial class BackupSchedule(
 
             var (path, bytes) = await target.WriteAsync(archive, name, cancellationToken);
             Volatile.Write(ref _newest, name);
-            _lastFailure = TargetFailure.Resolve(_lastFailure);
+            _lastFailure = FailureStatus.Resolve(_lastFailure);
             LogMade(archive.Databases.Count, path, bytes, archive.Index);
             await DeleteOldAsync(name.Cluster, cancellationToken);
             return true;
@@ -213,8 +213,8 @@ internal sealed partial class BackupSchedule(
 
     private void ReportFailure(string error)
     {
-        var reason = TargetFailure.ReasonOf(target.Name, error);
-        _lastFailure = new(time.GetUtcNow(), reason);
+        var reason = FailureStatus.ReasonOf(target.Name, error);
+        _lastFailure = new(time.GetUtcNow(), reason, IsResolved: false);
         LogFailed(target.Name, reason, RetryInterval);
     }
 

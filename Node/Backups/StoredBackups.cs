@@ -33,7 +33,7 @@ internal sealed class StoredBackups(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            var reason = TargetFailure.ReasonOf(schedule!.Target, e.Message);
+            var reason = FailureStatus.ReasonOf(schedule!.Target, e.Message);
             return ([], new(FailureCode.Conflict, $"The backups in {schedule.Target} cannot be listed: {reason}."));
         }
     }

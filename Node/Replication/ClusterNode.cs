@@ -111,7 +111,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             raft,
             applied,
             health,
-            replica.RepairStatus,
+            replica.RepairReporter,
             replica.Reports,
             replica.Preference,
             progress,

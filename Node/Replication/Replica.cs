@@ -112,7 +112,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Position,
                 Log.LastIndex,
                 Copies,
-                database => RepairStatus!.FindObstacle(database),
+                database => RepairReporter!.FindObstacle(database),
                 Send,
                 runtime,
                 LogVerifyProblem
@@ -265,7 +265,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             _verdicts = new(Directory, Health, Copies, Verifier, resolver, badFiles, instruments, time, logger);
             Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, badFiles, time, logger);
             _handover = new(options, Health, Raft, remover, Preference, logger);
-            RepairStatus = new(Databases, Health, remover, Requests, Divergences, logger);
+            RepairReporter = new(Databases, Health, remover, Requests, Divergences, logger);
             _repair = new(options, Databases, Health, Directory, badFiles, Requests, Verifier, _handover, logger);
             _repair.OnStarted(replacement, Copies.HasUnconfirmed);
 
@@ -397,7 +397,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public DivergenceHandler Divergences { get; }
 
-    public RepairStatus RepairStatus { get; }
+    public RepairReporter RepairReporter { get; }
 
     public ReadBarrier Barrier { get; }
 
@@ -439,7 +439,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         Copies.Sweep();
         Divergences.Sweep();
         _handover.Sweep();
-        RepairStatus.Sweep();
+        RepairReporter.Sweep();
         var leadership = Raft.Leadership;
         Verifier.Sweep(isUpToDate && _repair.AllowsVerification(leadership.IsLeader) ? leadership.Leader : null);
     }

@@ -203,7 +203,7 @@ public sealed class CatchUpTests
 
         (await QueryAsync(cluster, 2, "b")).Should().BeOfType<QueryResult.Done>();
         (await QueryAsync(cluster, 2, "a")).Should().BeOfType<QueryResult.NotDone>().Which.Failure.Detail.Should().Contain("catching up");
-        cluster[2].Monitor.View.Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 2 });
+        cluster[2].Monitor.View.Repair.Should().BeEquivalentTo(new { CatchingUp = true, DatabaseCount = 2 });
         cluster[2].Readiness.IsReady.Should().BeFalse();
         copies.Remove();
         await RequireHealedAsync(cluster, "a", 51);
@@ -298,7 +298,7 @@ public sealed class CatchUpTests
 
         await cluster.UntilAsync(() => cluster.Messages.Any(m => m.Contains("has received nothing", StringComparison.Ordinal)), "it warns");
 
-        cluster[2].Monitor.View.Repair!.IsCatchingUp.Should().BeFalse();
+        cluster[2].Monitor.View.Repair!.CatchingUp.Should().BeFalse();
         cluster[2].Monitor.View.Repair!.Step.Should().Contain("cannot be stored");
         cluster
             .Network.Sent.Should()
@@ -347,7 +347,7 @@ public sealed class CatchUpTests
         await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(2));
         offers.Remove();
         await cluster.StartAsync(2);
-        cluster[2].Monitor.View.Repair.Should().BeEquivalentTo(new { IsCatchingUp = true, DatabaseCount = 1 });
+        cluster[2].Monitor.View.Repair.Should().BeEquivalentTo(new { CatchingUp = true, DatabaseCount = 1 });
         await cluster.ElectAsync(1);
 
         await RequireHealedAsync(cluster, "b", 1);

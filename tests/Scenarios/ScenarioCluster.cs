@@ -298,7 +298,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
     /// <summary>Waits until the cluster <see cref="SimulatedCluster.IsSettled"/>.</summary>
     public async Task SettleAsync()
     {
-        await UntilAsync(() => IsSettled() && !Running.Any(node => node.Monitor.View.Repair is { IsCatchingUp: true }), "all nodes agree");
+        await UntilAsync(() => IsSettled() && !Running.Any(node => node.Monitor.View.Repair is { CatchingUp: true }), "all nodes agree");
 
         // The last write may have been answered before it was committed to the files.
         await Task.WhenAll(Running.Select(n => n.Position.WaitForAsync(null, n.Position.Acknowledged, default)));

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using DistDb.Node.Disk;
+using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Node.Api.Status;
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Status;
 
 namespace DistDb.Node.Api.Status;
 
@@ -186,11 +187,6 @@ internal sealed record BackupScheduleStatus(
 /// <param name="LastFailure">Null if there was none since the node's start.</param>
 internal sealed record ArchiveStatus(string Target, double IntervalS, double LagS, FailureStatus? LastFailure);
 
-/// <summary>A failure of a backup or of the archive.</summary>
-/// <param name="Reason">The error, without a final period.</param>
-/// <param name="IsResolved">Whether the target has worked since then.</param>
-internal sealed record FailureStatus(DateTimeOffset At, string Reason, bool IsResolved);
-
 /// <summary>The progress of a snapshot that this node is fetching.</summary>
 /// <param name="ArrivedBytes">Received bytes.</param>
 /// <param name="TotalBytes">Total bytes.</param>
@@ -209,26 +205,6 @@ internal sealed record VersionStatus(string Distdb, string Sqlite, string Dotnet
     /// <inheritdoc cref="Replication.ClusterTopology.UpgradeObstacle"/>
     public string? UpgradeObstacle { get; init; }
 }
-
-/// <summary>Counters since the node's start.</summary>
-/// <param name="LogSyncs">Disk syncs of the log.</param>
-/// <param name="Writes">Applied client writes of all nodes.</param>
-/// <param name="Batches">Log entries that contained them.</param>
-/// <param name="PendingWrites">Current writes of this node's clients.</param>
-/// <param name="Reads">Answered queries of this node's clients.</param>
-/// <param name="ReadP99Ms">99th percentile of the time to the first rows in the last full second, in milliseconds; null if there were no
-/// queries.</param>
-/// <param name="WriteP99Ms">99th percentile of the duration of client writes in the last full second, in milliseconds; null if there were
-/// none.</param>
-internal sealed record CounterStatus(
-    long LogSyncs,
-    long Writes,
-    long Batches,
-    int PendingWrites,
-    long Reads = 0,
-    double? ReadP99Ms = null,
-    double? WriteP99Ms = null
-);
 
 /// <summary>The response of <c>GET /cluster</c>: all nodes, as the responding one knows them.</summary>
 /// <param name="Node">The node that responds.</param>

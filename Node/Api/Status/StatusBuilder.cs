@@ -57,18 +57,16 @@ internal sealed class StatusBuilder(
             ArchivedIndex = view.ArchivedIndex?.Value,
             NewestBackupAt = backups?.NewestAt,
             Backups = backups is { Options: var schedule }
-                ? new(schedule.Target, schedule.Interval.TotalSeconds, schedule.KeptCount, backups.NextAt, Failure(backups.LastFailure))
+                ? new(schedule.Target, schedule.Interval.TotalSeconds, schedule.KeptCount, backups.NextAt, Shorten(backups.LastFailure))
                 : null,
             Archive = view.Archive is { } a
-                ? new(a.Target, a.Interval.TotalSeconds, _commits.SecondsBehind(a.Index.Value), Failure(a.LastFailure))
+                ? new(a.Target, a.Interval.TotalSeconds, _commits.SecondsBehind(a.Index.Value), Shorten(a.LastFailure))
                 : null,
             BlockedWrites = view.BlockedWrites is [_, ..] blocked
                 ? [.. blocked.Select(b => new BlockedWritesStatus(b.Database, b.Count, Math.Round(b.Longest.TotalSeconds, 1), b.BlockedBy))]
                 : null,
             Outbox = view.Outbox is { Bytes: > 0 } o ? new(o.WaitingCount, o.ConflictCount, o.Bytes, view.OutboxBytesMax) : null,
-            Repair = view.Repair is { } r
-                ? new(r.Reason, r.Since, r.Step, r.QuarantineFolder, r.Databases, r.DatabaseCount, r.IsCatchingUp)
-                : null,
+            Repair = view.Repair,
             ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
             Peers = [.. topology.Peers.Select(peer => Peer(peer, view.CommitIndex))],
             Databases = listsDatabases ? [.. local.Names.Select(d => new DatabaseStatus(d, local.BytesOf(d)))] : null,
@@ -77,7 +75,7 @@ internal sealed class StatusBuilder(
                 Protocol = topology.Protocol,
                 UpgradeObstacle = topology.UpgradeObstacle,
             },
-            Counters = Counters(view.Counters),
+            Counters = view.Counters,
             UptimeS = Math.Round(Stopwatch.GetElapsedTime(_started).TotalSeconds, 1),
             Machine = machine.Describe(view.DiskRoom),
         };
@@ -104,19 +102,8 @@ internal sealed class StatusBuilder(
             [.. topology.Membership.Members.Select(m => m.Id == topology.Self ? Self(listsDatabases) : Member(m))]
         );
 
-    private static CounterStatus Counters(NodeCounters counters) =>
-        new(
-            counters.LogSyncs,
-            counters.Writes,
-            counters.Batches,
-            counters.PendingWrites,
-            counters.Reads,
-            counters.ReadP99Ms,
-            counters.WriteP99Ms
-        );
-
-    private static FailureStatus? Failure(TargetFailure? failure) =>
-        failure is null ? null : new(failure.At, failure.Reason[..Math.Min(failure.Reason.Length, ReasonLengthMax)], failure.IsResolved);
+    private static FailureStatus? Shorten(FailureStatus? failure) =>
+        failure is null ? null : failure with { Reason = failure.Reason[..Math.Min(failure.Reason.Length, ReasonLengthMax)] };
 
     private static long? LastContactMs(PeerView peer) =>
         peer.Link.Silence is { } silence ? Math.Max(0, (long)silence.TotalMilliseconds) : null;

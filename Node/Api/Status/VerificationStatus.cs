@@ -81,19 +81,3 @@ internal sealed record DatabaseDifferenceStatus(string Name, IReadOnlyList<Table
 /// <param name="Nodes">Nodes that differ from the majority, or from the first node if there is no majority.</param>
 /// <param name="Keys">The first differing rows, such as <c>id = 7</c>.</param>
 internal sealed record TableDifferenceStatus(string Table, IReadOnlyList<int> Nodes, IReadOnlyList<string> Keys, string Detail);
-
-/// <summary>The replacement of a node's files, or the pending decision about them.</summary>
-/// <param name="Since">When it began, in UTC.</param>
-/// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
-/// <param name="Databases">The first 100 databases that are affected; empty if all are. The other members describe the first.</param>
-/// <param name="DatabaseCount">The number of those databases.</param>
-/// <param name="CatchingUp">Whether the node has only missed their changes or is new, and copies are arriving.</param>
-internal sealed record RepairStatus(
-    string Reason,
-    DateTimeOffset Since,
-    string Step,
-    string? QuarantineFolder,
-    IReadOnlyList<string> Databases,
-    int DatabaseCount,
-    bool CatchingUp
-);

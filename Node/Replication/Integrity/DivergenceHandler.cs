@@ -105,11 +105,11 @@ internal sealed partial class DivergenceHandler(
     }
 
     /// <summary>The state of a database that waits for the voters. Thread safe.</summary>
-    public RepairView Describe(string name)
+    public RepairStatus Describe(string name)
     {
         var file = health.Of(name);
         var question = _questions.FirstOrDefault(question => question.Database == name);
-        return new(
+        return RepairStatus.Of(
             file.Divergence?.Reason ?? $"Another node observed a different result of a log entry in the database \"{name}\".",
             file.Divergence?.Since ?? time.GetUtcNow().AddMilliseconds((question?.SinceMs - time.GetTickMs()) ?? 0),
             question switch
@@ -118,8 +118,7 @@ internal sealed partial class DivergenceHandler(
                 _ when question.Majority is null || file.IsStoppedByBug => DescribeUndecided(question),
                 _ when question.Majority == question.Own => "A majority observed the same result as this node, which resumes immediately.",
                 _ => "The voters have decided for a different result, so the bad file will be moved aside.",
-            },
-            QuarantineFolder: null
+            }
         );
     }
 

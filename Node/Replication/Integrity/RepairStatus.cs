@@ -1,94 +1,24 @@
-using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Writes;
-
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>Describes the repairs on this node, for its status, its log and other nodes.</summary>
-internal sealed partial class RepairStatus(
-    DatabaseSet databases,
-    HealthMonitor health,
-    BadFileRemover remover,
-    CopyRequests requests,
-    DivergenceHandler divergences,
-    ILogger logger
+/// <summary>The replacement of a node's files, or the pending decision about them, as reported to clients and peers.</summary>
+/// <param name="Reason">Why, as a sentence.</param>
+/// <param name="Since">When it began, in UTC.</param>
+/// <param name="Step">The current step, as a sentence.</param>
+/// <param name="QuarantineFolder">The folder of the damaged files; null while they have not been moved.</param>
+/// <param name="Databases">The first 100 databases that are affected; empty if all are. The other members describe the first.</param>
+/// <param name="DatabaseCount">The number of those databases, including the ones that are not named.</param>
+/// <param name="CatchingUp">Whether the node has only missed their changes or is new, and copies are arriving.</param>
+internal sealed record RepairStatus(
+    string Reason,
+    DateTimeOffset Since,
+    string Step,
+    string? QuarantineFolder,
+    IReadOnlyList<string> Databases,
+    int DatabaseCount,
+    bool CatchingUp
 )
 {
-    private bool _wasStalled;
-
-    /// <summary>Whether all files were moved aside, so that this node waits for a snapshot.</summary>
-    public bool IsReplacingAll => remover.Repair is not null;
-
-    /// <summary>The replacement of this node's files, or the pending decisions about them; null if there are none.</summary>
-    public RepairView? View
-    {
-        get
-        {
-            static bool IsFine(FileHealth file) => file.CanServe && !file.IsDisputed;
-            if (health.FindFailing(null, IsFine) is null or DatabaseName.Cluster)
-            {
-                return IsFine(health.Of(DatabaseName.Cluster)) ? null : Describe(DatabaseName.Cluster);
-            }
-
-            // A fault comes first, and then the copy that is in progress.
-            var current = requests.Current;
-            var failing = health.Files.Where(f => !IsFine(f.Value)).ToList();
-            var files = failing.OrderBy(f => (f.Value.IsOutdated, f.Key != current)).Take(RepairView.DatabasesMax).ToList();
-            return files is [var (first, worst), ..]
-                ? Describe(first) with
-                {
-                    Databases = [.. files.Select(file => file.Key)],
-                    DatabaseCount = failing.Count,
-                    IsCatchingUp = worst.IsOutdated && !requests.IsStalled,
-                }
-                : null;
-        }
-    }
-
-    /// <summary>Why this node will not take part in a comparison soon, as a clause; null if it may.</summary>
-    /// <param name="database">The database, if it is the only one in the comparison.</param>
-    public string? FindObstacle(string? database) =>
-        health.FindFailing(database, file => file.Divergence is null) is { } name
-            ? $"it waits for the voters' decision about entry {health.Of(name).Divergence?.Index}"
-        : remover.Repair is not null ? "its data is being replaced"
-        : requests.LacksEntries ? "it needs a snapshot to catch up"
-        : null;
-
-    /// <summary>Logs when copies stop arriving. Called every few dozen milliseconds.</summary>
-    public void Sweep()
-    {
-        var isStalled = requests.IsStalled;
-        if (isStalled && !_wasStalled && View is { Databases: [var first, ..] } view)
-        {
-            LogStalled(view.DatabaseCount, first, view.Step);
-        }
-
-        _wasStalled = isStalled;
-    }
-
-    private RepairView Describe(string name)
-    {
-        var file = health.Of(name);
-        if (file.Reason is { } reason)
-        {
-            var quarantine =
-                name == DatabaseName.Cluster
-                    ? remover.Repair?.QuarantineFolder
-                    : databases.Missing.All.GetValueOrDefault(name)?.QuarantineFolder;
-            var step =
-                remover.Repair is null && !databases.Missing.Contains(name) ? "The bad file will be moved aside."
-                : file.IsBeyondRepair ? RepairCoordinator.BeyondRepair
-                : requests.Describe(name);
-            return new(reason, file.Since, step, quarantine);
-        }
-
-        return divergences.Describe(name);
-    }
-
-    [LoggerMessage(
-        EventId = 439,
-        Level = LogLevel.Warning,
-        Message = "This node lacks {Count} databases, such as \"{Database}\", and has received nothing for 10 s. {Step}"
-    )]
-    private partial void LogStalled(int count, string database, string step);
+    /// <summary>Describes the repair of all files.</summary>
+    public static RepairStatus Of(string reason, DateTimeOffset since, string step, string? quarantineFolder = null) =>
+        new(reason, since, step, quarantineFolder, Databases: [], DatabaseCount: 0, CatchingUp: false);
 }

@@ -25,8 +25,8 @@ internal sealed partial class LogArchiving : IDisposable
     private readonly DiskAccount _disk;
     private readonly ArchiveUploader? _uploader;
     private readonly LogArchiveOptions _options;
-    private volatile TargetFailure? _writeFailure;
-    private volatile TargetFailure? _uploadFailure;
+    private volatile FailureStatus? _writeFailure;
+    private volatile FailureStatus? _uploadFailure;
 
     public LogArchiving(
         NodeId self,
@@ -60,12 +60,12 @@ internal sealed partial class LogArchiving : IDisposable
             GapFound = (first, last) => LogArchiveGap(options.Target, first, last),
             Failed = reason =>
             {
-                _writeFailure = new(time.GetUtcNow(), reason.TrimEnd('.'));
+                _writeFailure = new(time.GetUtcNow(), reason.TrimEnd('.'), IsResolved: false);
                 LogArchiveFailed(options.Folder, reason.TrimEnd('.'), _storage.EntryBytes >> 20);
             },
             Recovered = () =>
             {
-                _writeFailure = TargetFailure.Resolve(_writeFailure);
+                _writeFailure = FailureStatus.Resolve(_writeFailure);
                 LogArchiveRecovered(options.Folder);
             },
         };
@@ -74,13 +74,13 @@ internal sealed partial class LogArchiving : IDisposable
         {
             _uploader.Failed = (error, count, bytes) =>
             {
-                var reason = TargetFailure.ReasonOf(options.Target, error);
-                _uploadFailure = new(time.GetUtcNow(), reason);
+                var reason = FailureStatus.ReasonOf(options.Target, error);
+                _uploadFailure = new(time.GetUtcNow(), reason, IsResolved: false);
                 LogUploadFailed(options.Target, reason, count, bytes >> 20, options.Folder);
             };
             _uploader.Recovered = () =>
             {
-                _uploadFailure = TargetFailure.Resolve(_uploadFailure);
+                _uploadFailure = FailureStatus.Resolve(_uploadFailure);
                 LogUploadRecovered(options.Target);
             };
         }
@@ -101,7 +101,7 @@ internal sealed partial class LogArchiving : IDisposable
             _options.Target,
             _options.Interval,
             StoredIndex,
-            new[] { _writeFailure, _uploadFailure }.OfType<TargetFailure>().MaxBy(f => (!f.IsResolved, f.At))
+            new[] { _writeFailure, _uploadFailure }.OfType<FailureStatus>().MaxBy(f => (!f.IsResolved, f.At))
         );
 
     /// <summary>Archives what is applied, until cancelled.</summary>

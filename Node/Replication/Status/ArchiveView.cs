@@ -7,4 +7,4 @@ namespace DistDb.Node.Replication.Status;
 /// <param name="Interval">The time after which a file is completed.</param>
 /// <param name="Index">The last entry in the archive; zero if not known yet.</param>
 /// <param name="LastFailure">A current failure, or else the last one; null if there was none since the node's start.</param>
-internal sealed record ArchiveView(string Target, TimeSpan Interval, LogIndex Index, TargetFailure? LastFailure);
+internal sealed record ArchiveView(string Target, TimeSpan Interval, LogIndex Index, FailureStatus? LastFailure);

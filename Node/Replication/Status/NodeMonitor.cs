@@ -30,7 +30,7 @@ internal sealed class NodeMonitor(
             IsReady = readiness.IsReady,
             Verification = replica.Verifier.Last,
             VerificationProgress = replica.Verifier.Progress,
-            Repair = replica.RepairStatus.View,
+            Repair = replica.RepairReporter.View,
             HasUnconfirmedCopies = replica.Copies.HasUnconfirmed,
             ArchivedIndex = replica.Archiver?.StoredIndex,
             Archive = replica.Archiver?.View,
@@ -71,7 +71,7 @@ internal sealed class NodeMonitor(
         }
     }
 
-    private NodeCounters ReadCounters()
+    private CounterStatus ReadCounters()
     {
         var (writes, batches) = replica.Applied.Counts;
         return new(replica.Log.SyncCount, writes, batches, replica.Pending.Count, meter.Reads, meter.ReadP99Ms, meter.WriteP99Ms);

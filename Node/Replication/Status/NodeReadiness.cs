@@ -13,7 +13,7 @@ internal sealed class NodeReadiness(
     RaftLoop raft,
     AppliedState applied,
     HealthMonitor health,
-    RepairStatus repair,
+    RepairReporter repair,
     PeerReports reports,
     LeaderPreference preference,
     ReplicaProgress progress,

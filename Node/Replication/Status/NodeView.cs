@@ -53,7 +53,7 @@ internal sealed record NodeView
     public required VerificationProgress? VerificationProgress { get; init; }
 
     /// <summary>The replacement of the node's files, or the pending decisions about them; null if there are none.</summary>
-    public required RepairView? Repair { get; init; }
+    public required RepairStatus? Repair { get; init; }
 
     /// <inheritdoc cref="CopyRecords.HasUnconfirmed"/>
     public required bool HasUnconfirmedCopies { get; init; }
@@ -68,7 +68,7 @@ internal sealed record NodeView
     public required IReadOnlyList<BlockedWrites> BlockedWrites { get; init; }
 
     /// <summary>Counters since the node's start.</summary>
-    public required NodeCounters Counters { get; init; }
+    public required CounterStatus Counters { get; init; }
 
     /// <summary>The node's queues and their limits.</summary>
     public required QueueView Queue { get; init; }

@@ -2,6 +2,7 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Status;
 
 namespace DistDb.Tests.Unit.Api;
 

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Replication.Status;
 
-/// <summary>Counters since a node's start.</summary>
+/// <summary>Counters since the node's start.</summary>
 /// <param name="LogSyncs">Disk syncs of the log.</param>
 /// <param name="Writes">Applied client writes of all nodes.</param>
 /// <param name="Batches">Log entries that contained them.</param>
@@ -10,12 +10,12 @@ namespace DistDb.Node.Replication.Status;
 /// queries.</param>
 /// <param name="WriteP99Ms">99th percentile of the duration of client writes in the last full second, in milliseconds; null if there were
 /// none.</param>
-internal readonly record struct NodeCounters(
+internal sealed record CounterStatus(
     long LogSyncs,
     long Writes,
     long Batches,
     int PendingWrites,
-    long Reads,
-    double? ReadP99Ms,
-    double? WriteP99Ms
+    long Reads = 0,
+    double? ReadP99Ms = null,
+    double? WriteP99Ms = null
 );

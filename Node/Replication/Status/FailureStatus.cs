@@ -3,7 +3,7 @@ namespace DistDb.Node.Replication.Status;
 /// <summary>A failure to store a backup or the archived log.</summary>
 /// <param name="Reason">The error, without a final period.</param>
 /// <param name="IsResolved">Whether the target has worked since then.</param>
-internal sealed record TargetFailure(DateTimeOffset At, string Reason, bool IsResolved = false)
+internal sealed record FailureStatus(DateTimeOffset At, string Reason, bool IsResolved)
 {
     /// <summary>The reason in an error, for a sentence that names the target. Object stores begin with the target or its bucket.</summary>
     public static string ReasonOf(string target, string error)
@@ -13,5 +13,5 @@ internal sealed record TargetFailure(DateTimeOffset At, string Reason, bool IsRe
     }
 
     /// <summary>Returns the failure as resolved, or null for null.</summary>
-    public static TargetFailure? Resolve(TargetFailure? failure) => failure is null ? null : failure with { IsResolved = true };
+    public static FailureStatus? Resolve(FailureStatus? failure) => failure is null ? null : failure with { IsResolved = true };
 }

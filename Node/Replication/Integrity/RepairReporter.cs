@@ -1,0 +1,97 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Integrity;
+
+/// <summary>Describes the repairs on this node, for its status, its log and other nodes.</summary>
+internal sealed partial class RepairReporter(
+    DatabaseSet databases,
+    HealthMonitor health,
+    BadFileRemover remover,
+    CopyRequests requests,
+    DivergenceHandler divergences,
+    ILogger logger
+)
+{
+    /// <summary>A status names at most this many databases.</summary>
+    private const int DatabasesMax = 100;
+
+    private bool _wasStalled;
+
+    /// <summary>Whether all files were moved aside, so that this node waits for a snapshot.</summary>
+    public bool IsReplacingAll => remover.Repair is not null;
+
+    /// <summary>The replacement of this node's files, or the pending decisions about them; null if there are none.</summary>
+    public RepairStatus? View
+    {
+        get
+        {
+            static bool IsFine(FileHealth file) => file.CanServe && !file.IsDisputed;
+            if (health.FindFailing(null, IsFine) is null or DatabaseName.Cluster)
+            {
+                return IsFine(health.Of(DatabaseName.Cluster)) ? null : Describe(DatabaseName.Cluster);
+            }
+
+            // A fault comes first, and then the copy that is in progress.
+            var current = requests.Current;
+            var failing = health.Files.Where(f => !IsFine(f.Value)).ToList();
+            var files = failing.OrderBy(f => (f.Value.IsOutdated, f.Key != current)).Take(DatabasesMax).ToList();
+            return files is [var (first, worst), ..]
+                ? Describe(first) with
+                {
+                    Databases = [.. files.Select(file => file.Key)],
+                    DatabaseCount = failing.Count,
+                    CatchingUp = worst.IsOutdated && !requests.IsStalled,
+                }
+                : null;
+        }
+    }
+
+    /// <summary>Why this node will not take part in a comparison soon, as a clause; null if it may.</summary>
+    /// <param name="database">The database, if it is the only one in the comparison.</param>
+    public string? FindObstacle(string? database) =>
+        health.FindFailing(database, file => file.Divergence is null) is { } name
+            ? $"it waits for the voters' decision about entry {health.Of(name).Divergence?.Index}"
+        : remover.Repair is not null ? "its data is being replaced"
+        : requests.LacksEntries ? "it needs a snapshot to catch up"
+        : null;
+
+    /// <summary>Logs when copies stop arriving. Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        var isStalled = requests.IsStalled;
+        if (isStalled && !_wasStalled && View is { Databases: [var first, ..] } view)
+        {
+            LogStalled(view.DatabaseCount, first, view.Step);
+        }
+
+        _wasStalled = isStalled;
+    }
+
+    private RepairStatus Describe(string name)
+    {
+        var file = health.Of(name);
+        if (file.Reason is { } reason)
+        {
+            var quarantine =
+                name == DatabaseName.Cluster
+                    ? remover.Repair?.QuarantineFolder
+                    : databases.Missing.All.GetValueOrDefault(name)?.QuarantineFolder;
+            var step =
+                remover.Repair is null && !databases.Missing.Contains(name) ? "The bad file will be moved aside."
+                : file.IsBeyondRepair ? RepairCoordinator.BeyondRepair
+                : requests.Describe(name);
+            return RepairStatus.Of(reason, file.Since, step, quarantine);
+        }
+
+        return divergences.Describe(name);
+    }
+
+    [LoggerMessage(
+        EventId = 439,
+        Level = LogLevel.Warning,
+        Message = "This node lacks {Count} databases, such as \"{Database}\", and has received nothing for 10 s. {Step}"
+    )]
+    private partial void LogStalled(int count, string database, string step);
+}
