@@ -65,7 +65,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         Offline = new(replica, Writes, folder.TransferPath, options, logger);
 
         // Reads
-        var guard = new ReadGuard(databases, scheduler, health, replica.Damage, Offline.Copies, availability, time);
+        var guard = new ReadGuard(databases, replica.Repair, health, replica.Damage, Offline.Copies, availability);
         _runningReads = new(Id, statements, runtime);
         Databases = new(databases, applied, folder.TransferPath);
         Reads = new(Barrier, Position, Offline.Copies, guard, time, meter, _runningReads, Authority);

@@ -85,12 +85,7 @@ internal sealed class OfflineService
     /// <summary>Replicates a write. If it is done, this node has it even if it starts alone after a power failure.</summary>
     /// <param name="memory">Memory reservation for the result rows; null for no limit.</param>
     /// <param name="abandoned">Ends the wait with what is known about the write.</param>
-    public async Task<WriteResult> WriteAsync(
-        WriteCommand write,
-        TimeSpan timeout,
-        MemoryReservation? memory,
-        CancellationToken abandoned
-    )
+    public async Task<WriteResult> WriteAsync(WriteCommand write, TimeSpan timeout, MemoryReservation? memory, CancellationToken abandoned)
     {
         var result = await KeepLocallyAsync(_writes.WriteUntilAsync(write, timeout, memory, abandoned));
         if (result is WriteResult.Done)

@@ -19,10 +19,10 @@ namespace DistDb.Node.Replication;
 
 /// <summary>
 /// The log and the databases of this node, and the components that replicate them. The constructor creates the components in the order of
-/// their dependencies and connects them. Events of the two loops and of the verifier are passed on here, because their handlers depend on
-/// their sources. <see cref="ReplicaLoops"/> runs the loops.
+/// their dependencies and connects them. Events of the Raft loop are passed on here, because their handlers depend on it.
+/// <see cref="ReplicaLoops"/> runs the loops.
 /// </summary>
-internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerificationEvents, IDisposable
+internal sealed partial class Replica : IRaftEvents, IDisposable
 {
     private readonly ReplicationOptions _options;
     private readonly IPeerTransport _transport;
@@ -30,8 +30,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
     private readonly LeadershipReporter _leadershipReporter;
     private readonly SnapshotSender _sender;
     private readonly LogRetention _retention;
-    private readonly RepairCoordinator _repair;
-    private readonly VerdictHandler _verdicts;
     private readonly LeaderHandover _handover;
     private readonly MembershipManager _memberManager;
     private readonly MembershipRequests _memberRequests;
@@ -78,11 +76,11 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             var errors = new InternalErrors(Databases, logger);
             Databases.SurvivesInMain = errors.SurvivesInMain;
             Copies = new(folder, Log.LogId, runtime);
-            var replacement = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
+            var clusterHealth = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
             Health = new(runtime);
 
             // Consensus
-            var core = CreateCore(cluster, new(replacement is null ? Databases.FindLastIndex() : 0));
+            var core = CreateCore(cluster, new(Databases.IsOpen ? Databases.FindLastIndex() : 0));
             Reports = new(transport, time);
             Disks = new(Id, Files.Disk, Directory, Reports, time, logger);
             Preference = new(Id, Health, Files.Disk, Directory, Reports);
@@ -126,28 +124,20 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 local,
                 runtime
             );
-            Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, this, runtime, logger);
+            Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
             Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
             var replayed = new LocalReplayResults(Position, Health, Copies);
-            var resolver = new DivergenceResolver(
-                Id,
-                replayed,
-                Databases.IsReplacedAfter,
-                () => Directory.Membership,
-                () => Directory.Peers,
-                transport.Send,
-                Health
-            );
             Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, runtime, logger) : null;
-            var source = new SnapshotSource(
-                Databases,
-                (name, minIndex) => Pinner!.PinAsync(name, minIndex, CancellationToken.None),
-                name => _verdicts!.OriginOfCopy(name),
-                (name, reason) => Scheduler!.Repair(new(reason, name)),
-                Log.TermAt,
-                () => Raft.Leadership.Term
-            );
-            _sender = new(source, transport.Send, LogSnapshotProblem, runtime, instruments);
+
+            // Lanes
+            var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
+            var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * Databases.Options.OpenDatabasesMax, Log.Disk, time);
+            var host = new LaneHost(Databases, Applied, local, () => Workers!.StartWorker());
+            var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
+            Scheduler = new(queue, Pending, Position, Health, Log, checkpoints, host, parallelMax, time);
+            Pinner = new(Databases, Scheduler, Position, options.RequestTimeout, time);
+
+            // Repair
             Receiver = new(
                 folder.SnapshotPath,
                 transport.Send,
@@ -166,22 +156,55 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 Receiver,
                 new CopyTurns(Health, Directory, Reports, time, logger),
                 new SnapshotDeferral(Id, cluster.IsReadReplica, Directory, Reports, time),
-                snapshot => Scheduler!.Install(snapshot),
+                Scheduler.Install,
                 time
             );
+            _handover = new(options, Health, Raft, Preference, logger);
+            Repair = new(
+                folder,
+                Databases,
+                Log,
+                Health,
+                Copies,
+                Directory,
+                Scheduler,
+                Requests,
+                Verifier,
+                _handover,
+                errors,
+                options,
+                logger
+            );
+            var resolver = new DivergenceResolver(
+                Id,
+                replayed,
+                Databases.IsReplacedAfter,
+                () => Directory.Membership,
+                () => Directory.Peers,
+                transport.Send,
+                Health,
+                Repair.Dispute
+            );
+            var verdicts = new VerdictHandler(Directory, Health, Copies, Verifier, resolver, Repair, instruments, time, logger);
+            Verifier.Finished += verdicts.OnVerified;
+            Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, Repair, time, logger);
+            RepairReporter = new(Health, Requests, Divergences, logger);
+            var source = new SnapshotSource(
+                Databases,
+                (name, minIndex) => Pinner.PinAsync(name, minIndex, CancellationToken.None),
+                verdicts.OriginOfCopy,
+                (name, reason) => Repair.Condemn(new(reason, name)),
+                Log.TermAt,
+                () => Raft.Leadership.Term
+            );
+            _sender = new(source, transport.Send, LogSnapshotProblem, runtime, instruments);
+            Repair.Withdrawn += _sender.Discard;
 
-            // Writes
+            // The leader's writes
             var clock = new EntryClock(Id, Directory, transport, time);
             Holdings = new(Log, Raft, Databases, Directory, Reports, Copies);
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
-            var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
-            var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * Databases.Options.OpenDatabasesMax, Log.Disk, time);
-            var host = new LaneHost(Databases, Applied, this, () => Workers!.StartWorker());
-            var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
-            Scheduler = new(queue, Pending, Position, Health, Log, checkpoints, host, parallelMax, time);
             var stopped = new CancellationTokenSource();
-
-            // The leader's writes
             var transactions = new LeaderTransactions(
                 Databases,
                 queue,
@@ -221,12 +244,10 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             );
 
             // Entries and copies, on every node
-            var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Health, instruments, runtime, logger);
-            var divergent = new DivergentEntries(Id, Databases, Scheduler, entries, Pending, Applied, replayed, Health, this, time);
-            var remover = new BadFileRemover(folder, Databases, Log, Scheduler, transactions, Health, this, replacement, time);
+            var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Repair, instruments, runtime, logger);
+            var divergent = new DivergentEntries(Id, Databases, Scheduler, entries, Pending, Applied, replayed, Health, Divergences, time);
             var lanes = new LaneRestart(Databases, Log, Scheduler, Pending, Position, Applied, replayed);
-            var copies = new CopyInstaller(folder, Databases, Copies, entries, errors, this);
-            var snapshots = new SnapshotInstaller(folder, Databases, Raft, Applied, lanes, remover, copies, runtime, stopped.Token);
+            var snapshots = new SnapshotInstaller(folder, Databases, Raft, Applied, lanes, Health, Copies, Repair, runtime, stopped.Token);
             var steps = new WriteSteps(
                 Databases,
                 Scheduler,
@@ -234,8 +255,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 batches,
                 entries,
                 divergent,
-                remover,
-                copies,
+                Repair,
                 snapshots,
                 _retention,
                 errors
@@ -244,11 +264,11 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
             if (Databases.IsOpen)
             {
                 lanes.Resume(known: Raft.CommitIndex, hasSkipped: false);
-                remover.EndRepair();
             }
 
+            Repair.Start(clusterHealth);
+
             // Reads
-            Pinner = new(Databases, Scheduler, Position, options.RequestTimeout, time);
             Barrier = new(
                 Scheduler,
                 Position,
@@ -259,15 +279,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
                 options.RequestTimeout,
                 time
             );
-
-            // Repair
-            var badFiles = new BadFiles(Health, Scheduler, Requests, _sender, time);
-            _verdicts = new(Directory, Health, Copies, Verifier, resolver, badFiles, instruments, time, logger);
-            Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, badFiles, time, logger);
-            _handover = new(options, Health, Raft, remover, Preference, logger);
-            RepairReporter = new(Databases, Health, remover, Requests, Divergences, logger);
-            _repair = new(options, Databases, Health, Directory, badFiles, Requests, Verifier, _handover, logger);
-            _repair.OnStarted(replacement, Copies.HasUnconfirmed);
 
             // Members
             var removeDeadAfter = options.Maintenance.RemoveDeadAfter;
@@ -395,6 +406,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
 
     public MemberHoldings Holdings { get; }
 
+    public RepairCoordinator Repair { get; }
+
     public DivergenceHandler Divergences { get; }
 
     public RepairReporter RepairReporter { get; }
@@ -441,7 +454,7 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         _handover.Sweep();
         RepairReporter.Sweep();
         var leadership = Raft.Leadership;
-        Verifier.Sweep(isUpToDate && _repair.AllowsVerification(leadership.IsLeader) ? leadership.Leader : null);
+        Verifier.Sweep(isUpToDate && Repair.AllowsVerification(leadership.IsLeader) ? leadership.Leader : null);
     }
 
     /// <summary>Closes the files. The loops must have ended.</summary>
@@ -487,37 +500,6 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         Requests.OnLacksEntries(leader, minIndex);
     }
 
-    void IWriteEvents.Diverged(Divergence divergence) => Divergences.OnDiffered(divergence);
-
-    void IWriteEvents.Overruled(Divergence divergence) => Divergences.OnOverruled(divergence);
-
-    void IWriteEvents.Upheld(LogIndex index) => Divergences.LogUpheld(index);
-
-    void IWriteEvents.ComparisonCommitted(LogIndex index, CompareOperation operation) => Verifier.Begin(index, operation);
-
-    void IWriteEvents.ReplacementBegins(RepairRequest request) => _repair.OnRepairBegins(request);
-
-    void IWriteEvents.MovedAside(RepairTask task) => _repair.OnMovedAside(task);
-
-    void IWriteEvents.SnapshotDamaged(ReceivedSnapshot snapshot, string reason) => LogDamagedCopy(snapshot.Database, reason);
-
-    void IWriteEvents.SnapshotDone(ReceivedSnapshot snapshot, bool isInstalled)
-    {
-        if (isInstalled && snapshot.IsOfCluster)
-        {
-            LogSnapshotInstalled(snapshot.Index, Databases.Missing.All.Count);
-        }
-
-        if (isInstalled)
-        {
-            _repair.OnInstalled(snapshot);
-        }
-
-        Requests.Done(snapshot, isInstalled);
-    }
-
-    void IVerificationEvents.Finished(VerificationResult result, bool isOfContent) => _verdicts.OnVerified(result, isOfContent);
-
     /// <summary>Creates the Raft core with the state in the log.</summary>
     /// <param name="cluster">The settings from the command line.</param>
     /// <param name="committed">The last entry that the databases show to be committed.</param>
@@ -550,22 +532,8 @@ internal sealed partial class Replica : IRaftEvents, IWriteEvents, IVerification
         }
     }
 
-    [LoggerMessage(
-        EventId = 406,
-        Level = LogLevel.Information,
-        Message = "Installed a snapshot at entry {Index}. This node follows the log from there, and needs copies of {Count} databases."
-    )]
-    private partial void LogSnapshotInstalled(LogIndex index, int count);
-
     [LoggerMessage(EventId = 407, Level = LogLevel.Warning, Message = "{Problem}")]
     private partial void LogSnapshotProblem(string problem);
-
-    [LoggerMessage(
-        EventId = 446,
-        Level = LogLevel.Warning,
-        Message = "The copy of \"{Database}\" cannot be used, and another one is requested. {Reason}"
-    )]
-    private partial void LogDamagedCopy(string database, string reason);
 
     [LoggerMessage(EventId = 416, Level = LogLevel.Warning, Message = "Ignored an invalid message from node {Peer}: {Reason}.")]
     private partial void LogRefused(NodeId peer, string reason);

@@ -93,11 +93,11 @@ public sealed class InternalErrorTests
     [ScenarioTheory]
     [InlineData(typeof(RegexpFunction), new[] { 1 })]
     [InlineData(typeof(RegexpFunction), new[] { 1, 2 })]
-    [InlineData(typeof(BatchCommitter), new[] { 0 })]
-    public async Task Nodes_that_cannot_apply_an_entry_copy_the_database(Type place, int[] nodes)
+    [InlineData(typeof(BatchExecutor), new[] { 0 }, nameof(BatchExecutor.Commit))]
+    public async Task Nodes_that_cannot_apply_an_entry_copy_the_database(Type place, int[] nodes, string? method = null)
     {
         await using var cluster = await StartAsync();
-        Array.ForEach(nodes, node => Break(cluster, node, place));
+        Array.ForEach(nodes, node => Break(cluster, node, place, method: method));
         CodeOf(await IncrementAsync(cluster, 1)).Should().Be(nodes.Contains(1) ? FailureCode.OutcomeUnknown : null);
         await RequireHealedAsync(cluster, "a", 1);
         Enumerable.Range(0, 3).Where(node => cluster.QuarantineFiles(node).Length > 0).Should().Equal(nodes);
@@ -213,10 +213,14 @@ public sealed class InternalErrorTests
         (await cluster.FailureAsync(node)).Should().Contain("fatal");
     }
 
-    private static void Break(ScenarioCluster cluster, int node, Type place, Exception? error = null) =>
+    private static void Break(ScenarioCluster cluster, int node, Type place, Exception? error = null, string? method = null) =>
         cluster.Machines[node].Clock.Reading = () =>
         {
-            if (new StackTrace().GetFrames().Any(frame => frame.GetMethod()?.DeclaringType == place))
+            if (
+                new StackTrace()
+                    .GetFrames()
+                    .Any(frame => frame.GetMethod() is { } m && m.DeclaringType == place && m.Name == (method ?? m.Name))
+            )
             {
                 throw error ?? new InjectedBugException();
             }
@@ -236,9 +240,10 @@ public sealed class InternalErrorTests
     private static async Task<ScenarioCluster> StartWithStoppedDatabaseAsync(int size)
     {
         var cluster = await StartAsync(size: size);
-        for (var node = 0; node < size; node++)
+        Break(cluster, 0, typeof(BatchExecutor), method: nameof(BatchExecutor.Commit));
+        for (var node = 1; node < size; node++)
         {
-            Break(cluster, node, node == 0 ? typeof(BatchCommitter) : typeof(RegexpFunction));
+            Break(cluster, node, typeof(RegexpFunction));
         }
 
         await DoAsync(cluster, 0, "a", Increment);

@@ -43,7 +43,7 @@ mutate copy-is-witness Replication/Integrity/Witnesses.cs 'voters.Values.Distinc
 mutate waits-for-dead-sender Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' '|| now - _transfer?.ReceivedAtMs < 10_000 ||'
 mutate outdated-file-kept Database/DatabaseSet.cs 'else if (PositionOf(name) == position)' 'else if (true)'
 mutate log-not-kept Replication/MemberHoldings.cs 'members && members.IsVoter(directory.Self)' 'members && false'
-mutate skipped-entries-forgotten Replication/Writes/CopyInstaller.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
+mutate skipped-entries-forgotten Replication/Writes/WriteSteps.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
 
 # Broken rules of numbered ids.
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'

@@ -1,6 +1,6 @@
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>What is known about a replica's content.</summary>
+/// <summary>The stage of a file in its repair.</summary>
 internal enum ContentState
 {
     /// <summary>Nothing is known to be wrong with it.</summary>
@@ -9,6 +9,12 @@ internal enum ContentState
     /// <summary>It differs from a majority's, and an operator asked for a report only.</summary>
     Outvoted,
 
-    /// <summary>It is bad, and is being replaced with a copy of another replica's.</summary>
-    BeingReplaced,
+    /// <summary>It is bad, and its lane will set it aside.</summary>
+    Condemned,
+
+    /// <summary>It was bad or lost, and the node waits for a copy.</summary>
+    Missing,
+
+    /// <summary>Nothing was wrong with it, but the node has skipped entries that change it, and waits for a copy.</summary>
+    Outdated,
 }

@@ -120,7 +120,8 @@ internal sealed class CopyRecords
     /// <summary>A comparison has confirmed files.</summary>
     /// <param name="database">The file; null for all.</param>
     /// <param name="index">Its first entry. It says nothing about later copies.</param>
-    public void Confirm(string? database, LogIndex index)
+    /// <returns>Whether all copies are confirmed now.</returns>
+    public bool Confirm(string? database, LogIndex index)
     {
         lock (_lock)
         {
@@ -131,6 +132,8 @@ internal sealed class CopyRecords
                     (_copies[name], _isChanged, _hasUnconfirmed) = (copy with { Origin = 0 }, true, null);
                 }
             }
+
+            return !HasUnconfirmed;
         }
     }
 

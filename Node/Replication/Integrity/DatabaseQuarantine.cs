@@ -34,27 +34,31 @@ internal static class DatabaseQuarantine
     /// <param name="now">The time.</param>
     /// <param name="reason">The problem, as a sentence.</param>
     /// <param name="minIndex">The last entry that the copy must include.</param>
-    public static RepairTask Begin(NodeFolder folder, DateTimeOffset now, string reason, LogIndex minIndex)
+    /// <returns>The health of the missing cluster's file.</returns>
+    public static FileHealth Begin(NodeFolder folder, DateTimeOffset now, string reason, LogIndex minIndex)
     {
-        var task = new RepairTask(reason.ReplaceLineEndings(" "), minIndex, now, NextFolder(folder, now));
-        Directory.CreateDirectory(task.QuarantineFolder);
-        var line = $"{minIndex} {Path.GetFileName(task.QuarantineFolder)} * {task.Reason}";
+        var (quarantine, oneLine) = (NextFolder(folder, now), reason.ReplaceLineEndings(" "));
+        Directory.CreateDirectory(quarantine);
+        var line = $"{minIndex} {Path.GetFileName(quarantine)} * {oneLine}";
         DurableFile.Write(MarkerPath(folder), string.Create(CultureInfo.InvariantCulture, $"{now:O} {line}\n"));
-        return task;
+        return FileHealth.Good.Condemned(oneLine, now).SetAside(quarantine, minIndex);
     }
 
     /// <summary>Version 0.3 also wrote a marker for a single database. Moves that one aside, so that it is simply missing.</summary>
     public static void EndRepairOfOne(NodeFolder folder)
     {
-        if (Find(folder) is { } task && File.ReadAllText(MarkerPath(folder)).Split(' ')[3] is not "*" and var name)
+        if (
+            Find(folder) is { QuarantineFolder: { } quarantine }
+            && File.ReadAllText(MarkerPath(folder)).Split(' ')[3] is not "*" and var name
+        )
         {
-            DatabaseFile.MoveTo(folder.DatabasePath(name), task.QuarantineFolder);
+            DatabaseFile.MoveTo(folder.DatabasePath(name), quarantine);
             End(folder);
         }
     }
 
-    /// <summary>The unfinished repair of an earlier process, or null.</summary>
-    public static RepairTask? Find(NodeFolder folder)
+    /// <summary>The health of the cluster's file if an earlier process has not finished its repair; otherwise null.</summary>
+    public static FileHealth? Find(NodeFolder folder)
     {
         if (!File.Exists(MarkerPath(folder)))
         {
@@ -62,12 +66,9 @@ internal static class DatabaseQuarantine
         }
 
         var words = File.ReadAllText(MarkerPath(folder)).TrimEnd('\n').Split(' ', 5);
-        return new(
-            words[4],
-            new(long.Parse(words[1], CultureInfo.InvariantCulture)),
-            DateTimeOffset.Parse(words[0], CultureInfo.InvariantCulture),
-            Path.Combine(folder.QuarantinePath, words[2])
-        );
+        var since = DateTimeOffset.Parse(words[0], CultureInfo.InvariantCulture);
+        var minIndex = new LogIndex(long.Parse(words[1], CultureInfo.InvariantCulture));
+        return FileHealth.Good.Condemned(words[4], since).SetAside(Path.Combine(folder.QuarantinePath, words[2]), minIndex);
     }
 
     /// <summary>The repair is complete.</summary>

@@ -19,15 +19,15 @@ internal sealed partial class DatabaseStartup(
     /// Opens the databases, and sets aside those that cannot be used. If the cluster's file is missing, damaged, or older than the
     /// beginning of the log, or if an earlier process began to replace it, the node starts without databases.
     /// </summary>
-    /// <returns>The repair that is necessary before this node can serve clients, or null.</returns>
+    /// <returns>The health of the cluster's file: good or missing.</returns>
     /// <exception cref="RaftStorageException">The log is older than the databases.</exception>
     /// <exception cref="StorageFailedException">The databases cannot be opened, and there is no other node to copy them from.</exception>
-    public RepairTask? Open()
+    public FileHealth Open()
     {
-        var task = OpenOrSetAside();
+        var cluster = OpenOrSetAside();
         var last = databases.FindLastIndex();
-        return task is not null || last <= storage.LastIndex.Value
-            ? task
+        return cluster.IsBeingReplaced || last <= storage.LastIndex.Value
+            ? cluster
             : throw new RaftStorageException(
                 $"The Raft log {folder.RaftLogPath} ends at entry {storage.LastIndex}, but the databases in {databases.Folder} "
                     + $"are already at entry {last}: the log was lost or replaced by an older copy. Nothing was changed. "
@@ -36,7 +36,7 @@ internal sealed partial class DatabaseStartup(
             );
     }
 
-    private RepairTask? OpenOrSetAside()
+    private FileHealth OpenOrSetAside()
     {
         DatabaseQuarantine.EndRepairOfOne(folder);
         var repair = DatabaseQuarantine.Find(folder);
@@ -44,14 +44,14 @@ internal sealed partial class DatabaseStartup(
         {
             if (TryOpenDatabases() is not { } reason)
             {
-                return null;
+                return FileHealth.Good;
             }
 
             var applied = databases.IsOpen ? new LogIndex(databases.FindLastIndex()) : LogIndex.Zero;
             repair = DatabaseQuarantine.Begin(folder, time.GetUtcNow(), reason, LogIndex.Max(applied, storage.BaseIndex));
         }
 
-        databases.MoveAside(repair.QuarantineFolder);
+        databases.MoveAside(repair.QuarantineFolder!);
         return repair;
     }
 

@@ -18,7 +18,7 @@ internal sealed partial class DivergenceHandler(
     WriteScheduler scheduler,
     DivergenceResolver resolver,
     ReplicaVerifier verifier,
-    BadFiles badFiles,
+    RepairCoordinator repair,
     TimeProvider time,
     ILogger logger
 )
@@ -42,9 +42,10 @@ internal sealed partial class DivergenceHandler(
     /// <summary>Reverses <see cref="TryBeginKeeping"/>.</summary>
     public void EndKeeping(string database) => _kept.TryRemove(database, out _);
 
-    /// <summary>Called by a worker.</summary>
+    /// <summary>An entry has a different effect here than recorded, and its lane waits. Called by that lane's worker.</summary>
     public void OnDiffered(Divergence divergence)
     {
+        repair.Diverge(divergence);
         if (divergence.IsOfBug || directory.Membership.Voters.Any(v => v != directory.Self))
         {
             LogDiffers(divergence.Reason);
@@ -56,13 +57,14 @@ internal sealed partial class DivergenceHandler(
         else
         {
             // There is no other node, so the result recorded in the log decides.
-            scheduler.Repair(new(divergence.Reason, divergence.Database));
+            repair.Condemn(new(divergence.Reason, divergence.Database));
         }
     }
 
-    /// <summary>Called by a worker.</summary>
+    /// <summary>The divergent entry was applied with the effect that it has here. Called by its lane's worker.</summary>
     public void OnOverruled(Divergence divergence)
     {
+        repair.EndDivergence(divergence.Database);
         if (!_kept.ContainsKey(divergence.Database))
         {
             LogOverruled(divergence.Index);
@@ -88,7 +90,7 @@ internal sealed partial class DivergenceHandler(
             {
                 var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
                 var reason = $"{DescribeDifference(question)} The voters have decided for {what}: {question.Votes.Describe()}.";
-                badFiles.Discard(question.Database, reason, question.Votes.Opponents(majority));
+                repair.Condemn(new(reason, question.Database), question.Votes.Opponents(majority));
             }
             else if (WinsTie(question))
             {
@@ -143,12 +145,8 @@ internal sealed partial class DivergenceHandler(
         {
             // A drop or restore waits behind the disputed entry, and all later operations of the cluster behind that one. The file is about
             // to be replaced anyway, so its vote no longer matters.
-            badFiles.Discard(
-                question.Database,
-                $"{DescribeDifference(question)} The database was dropped or restored before the decision.",
-                [],
-                isObsolete: true
-            );
+            var reason = $"{DescribeDifference(question)} The database was dropped or restored before the decision.";
+            repair.Condemn(new(reason, question.Database) { IsObsolete = true });
         }
     }
 

@@ -9,6 +9,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// safe.
 /// </summary>
 /// <param name="isReplacedAfter">Returns whether a database was created or restored after an entry.</param>
+/// <param name="dispute">See <see cref="RepairCoordinator.Dispute"/>.</param>
 internal sealed class DivergenceResolver(
     NodeId self,
     LocalReplayResults own,
@@ -16,7 +17,8 @@ internal sealed class DivergenceResolver(
     Func<Membership> members,
     Func<IReadOnlyList<NodeId>> peers,
     Action<NodeId, PeerMessage> send,
-    HealthMonitor health
+    HealthMonitor health,
+    Action<string, bool> dispute
 )
 {
     private const long AskAgainMs = 500;
@@ -176,7 +178,7 @@ internal sealed class DivergenceResolver(
 
         foreach (var name in disputed.Union(health.Contested.Keys))
         {
-            health.Update(name, file => file.Disputed(disputed.Contains(name)));
+            dispute(name, disputed.Contains(name));
         }
     }
 

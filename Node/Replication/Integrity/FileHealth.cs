@@ -1,8 +1,10 @@
+using DistDb.Node.Raft;
+
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Decides what a node may do with one of its files, depending on what is known about its content. Immutable and without a clock, thread or
-/// disk: each event returns the next state. docs/architecture.md has the table of transitions.
+/// disk: each event returns the next state. Only <see cref="RepairCoordinator"/> applies events; docs/architecture.md has their table.
 /// </summary>
 internal sealed record FileHealth
 {
@@ -18,11 +20,14 @@ internal sealed record FileHealth
     /// <summary>Why the content is being replaced, as a sentence; otherwise null.</summary>
     public string? Reason { get; private init; }
 
-    /// <summary>Whether it is being replaced only because this node has skipped entries.</summary>
-    public bool IsOutdated { get; private init; }
-
     /// <summary>When it was found to be bad.</summary>
     public DateTimeOffset Since { get; private init; }
+
+    /// <summary>The folder to which the bad file was moved; null if it is still in place, or there was none.</summary>
+    public string? QuarantineFolder { get; private init; }
+
+    /// <summary>For the missing cluster's file, an entry that its copy must include: clients have seen it, or the log begins there.</summary>
+    public LogIndex MinIndex { get; private init; }
 
     /// <summary>The log entry that has a different effect here than its leader recorded, until the voters decide; otherwise null.</summary>
     public Divergence? Divergence { get; private init; }
@@ -35,14 +40,20 @@ internal sealed record FileHealth
     /// <summary>The copies that have replaced bad content since a comparison last confirmed the file.</summary>
     public int RepairCount { get; private init; }
 
+    /// <summary>Whether the file is given up, and its copy is not installed yet.</summary>
+    public bool IsBeingReplaced => State is ContentState.Condemned or ContentState.Missing or ContentState.Outdated;
+
+    /// <inheritdoc cref="ContentState.Outdated"/>
+    public bool IsOutdated => State == ContentState.Outdated;
+
     /// <summary>Whether the content is bad again after several repairs, so that this process requests no more copies.</summary>
-    public bool IsBeyondRepair => State == ContentState.BeingReplaced && !IsOutdated && RepairCount >= RepairCountMax;
+    public bool IsBeyondRepair => IsBeingReplaced && !IsOutdated && RepairCount >= RepairCountMax;
 
     /// <summary>Whether a bug keeps this node from applying the next entry.</summary>
     public bool IsStoppedByBug => Divergence is { IsOfBug: true };
 
     /// <summary>Whether clients are served at all.</summary>
-    public bool CanServe => State != ContentState.BeingReplaced && Divergence is null;
+    public bool CanServe => !IsBeingReplaced && Divergence is null;
 
     /// <summary>Whether nothing is known to be wrong with the content.</summary>
     public bool IsSound => State == ContentState.Good && Divergence is null;
@@ -61,29 +72,43 @@ internal sealed record FileHealth
         : 0;
 
     /// <summary>A comparison has confirmed the content.</summary>
-    public FileHealth FoundEqual() => State == ContentState.BeingReplaced ? this : this with { State = ContentState.Good, RepairCount = 0 };
+    public FileHealth FoundEqual() => IsBeingReplaced ? this : this with { State = ContentState.Good, RepairCount = 0 };
 
     /// <summary>A comparison found the content different from a majority's.</summary>
-    public FileHealth FoundDifferent() => State == ContentState.BeingReplaced ? this : this with { State = ContentState.Outvoted };
+    public FileHealth FoundDifferent() => IsBeingReplaced ? this : this with { State = ContentState.Outvoted };
 
-    /// <summary>The content is bad and must be replaced.</summary>
+    /// <summary>The content is bad and must be replaced. The first reason is kept.</summary>
     /// <param name="reason">Why, as a sentence.</param>
-    /// <param name="isOutdated">See <see cref="IsOutdated"/>.</param>
-    public FileHealth MustBeReplaced(string reason, DateTimeOffset now, bool isOutdated = false) =>
-        State == ContentState.BeingReplaced
-            ? this
-            : this with
-            {
-                State = ContentState.BeingReplaced,
-                Reason = reason,
-                Since = now,
-                IsOutdated = isOutdated,
-            };
+    public FileHealth Condemned(string reason, DateTimeOffset now) =>
+        IsBeingReplaced ? this : this with { State = ContentState.Condemned, Reason = reason, Since = now };
+
+    /// <summary>The condemned file was moved away, or there is none. With it, the node loses its vote about a divergent entry.</summary>
+    /// <param name="quarantineFolder">See <see cref="QuarantineFolder"/>.</param>
+    /// <param name="minIndex">See <see cref="MinIndex"/>.</param>
+    public FileHealth SetAside(string? quarantineFolder, LogIndex minIndex = default)
+    {
+        Invariant.Check(IsBeingReplaced, "only a condemned file is set aside");
+        return this with
+        {
+            State = IsOutdated ? State : ContentState.Missing,
+            QuarantineFolder = quarantineFolder ?? QuarantineFolder,
+            MinIndex = minIndex,
+            Divergence = null,
+        };
+    }
+
+    /// <summary>The node has skipped entries that change the file. A bad file does not become harmless by that.</summary>
+    /// <param name="reason">Why, as a sentence.</param>
+    public FileHealth FoundOutdated(string reason, DateTimeOffset now) =>
+        (IsBeingReplaced ? this : this with { State = ContentState.Outdated, Reason = reason, Since = now }).SetAside(null, MinIndex);
 
     /// <summary>A copy of another node's file is in place.</summary>
     /// <param name="isOfConfirmed">Whether a comparison had confirmed that file. If not, a bad copy says nothing about this node.</param>
-    public FileHealth Replaced(bool isOfConfirmed = true) =>
-        new() { RepairCount = RepairCount + (isOfConfirmed && !IsOutdated && State == ContentState.BeingReplaced ? 1 : 0) };
+    public FileHealth Installed(bool isOfConfirmed = true)
+    {
+        Invariant.Check(State is ContentState.Missing or ContentState.Outdated, "only a missing file is installed");
+        return new() { RepairCount = RepairCount + (isOfConfirmed && !IsOutdated ? 1 : 0) };
+    }
 
     /// <summary>An entry has a different effect here than its leader recorded.</summary>
     public FileHealth Diverged(Divergence divergence) => this with { Divergence = divergence };

@@ -40,6 +40,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// </summary>
     public int Trouble => IsTrusted(DatabaseName.Cluster) ? _trouble : int.MaxValue;
 
+    /// <summary>Whether all files were set aside, so that nothing is applied until a snapshot is installed.</summary>
+    public bool IsReplacingAll => Of(DatabaseName.Cluster).State == ContentState.Missing;
+
     /// <summary>The health of one file.</summary>
     public FileHealth Of(string name) => _files.GetValueOrDefault(name, FileHealth.Good);
 
@@ -66,7 +69,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             files.FirstOrDefault(file => !test(file.Value)).Key;
     }
 
-    /// <summary>Applies an event to a file.</summary>
+    /// <summary>Applies an event to a file. Only <see cref="RepairCoordinator"/> does.</summary>
     public void Update(string name, Func<FileHealth, FileHealth> apply)
     {
         TaskCompletionSource changed;

@@ -1,5 +1,4 @@
 using DistDb.Node.Replication.Consensus;
-using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Integrity;
 
@@ -8,7 +7,6 @@ internal sealed partial class LeaderHandover(
     ReplicationOptions options,
     HealthMonitor health,
     RaftLoop raft,
-    BadFileRemover remover,
     LeaderPreference preference,
     ILogger logger
 )
@@ -48,7 +46,7 @@ internal sealed partial class LeaderHandover(
 
         // An election ends the transactions of all databases, so one database must have waited for a while.
         var hasWaited = now - _soundAtMs >= PatienceMs && now - _transferAtMs >= TransferRarelyMs;
-        if (remover.Repair is not null || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom)
+        if (health.IsReplacingAll || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom)
         {
             _transferAtMs = now;
             _ = raft.TransferLeadershipAsync();

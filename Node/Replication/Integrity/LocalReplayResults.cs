@@ -71,7 +71,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
         {
             decided = OverruledAt(index) ?? (_upheld.Contains(index.Value) ? AsRecorded : null);
             effect =
-                health.FindFailing(database, file => file.State != ContentState.BeingReplaced) is not null ? null
+                health.FindFailing(database, file => !file.IsBeingReplaced) is not null ? null
                 : health.Of(database).Divergence is { } divergence && divergence.Index == index ? divergence.Effect
                 : !isApplied ? null
                 : decided ?? (index > LogIndex.Max(_since, copies.IndexOf(database)) ? AsRecorded : null);

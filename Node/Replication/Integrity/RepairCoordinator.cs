@@ -1,26 +1,33 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Follows the replacement of a file from the moment when it is given up until its copy is installed, and keeps its
-/// <see cref="FileHealth"/> and the log in step (ADR 44). <see cref="VerdictHandler"/> and <see cref="DivergenceHandler"/> find bad files,
-/// <see cref="BadFileRemover"/> moves them aside, and <see cref="CopyRequests"/> fetches the copies.
+/// Owns the repair of this node's files (ADR 44), and makes every change of a <see cref="FileHealth"/>. It reads in the order of a repair:
+/// a file is doubted, condemned, set aside, installed as a copy, and confirmed. Thread safe; a member that moves files needs their lanes.
+/// <para><see cref="VerdictHandler"/> and <see cref="DivergenceHandler"/> decide which files are bad, and <see cref="CopyRequests"/>
+/// fetches the copies.</para>
 /// </summary>
 internal sealed partial class RepairCoordinator(
-    ReplicationOptions options,
+    NodeFolder folder,
     DatabaseSet databases,
+    RaftStorage log,
     HealthMonitor health,
+    CopyRecords copies,
     MemberDirectory directory,
-    BadFiles badFiles,
+    WriteScheduler scheduler,
     CopyRequests requests,
     ReplicaVerifier verifier,
     LeaderHandover handover,
+    InternalErrors errors,
+    ReplicationOptions options,
     ILogger logger
 )
 {
@@ -32,17 +39,25 @@ internal sealed partial class RepairCoordinator(
         $"This node has stopped repairing itself, because {FileHealth.RepairCountMax} copies in a row were bad after their arrival. "
         + "Check its disk and memory, and whether a SQLite extension computes other results on this machine. Then restart the node.";
 
+    /// <summary>Raised with a file that is no longer good. A peer may be fetching it; that must end, or the damage would spread.</summary>
+    public event Action<string>? Withdrawn;
+
+    private DateTimeOffset Now => options.Runtime.Time.GetUtcNow();
+
+    /// <summary>Nodes as text, such as <c>nodes 1 and 2</c>.</summary>
+    internal static string Names(IReadOnlyList<NodeId> nodes) =>
+        nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
+
     /// <summary>Takes note of what the start has found.</summary>
-    /// <param name="task">The replacement of all files, if it was necessary.</param>
-    /// <param name="hasUnconfirmedCopies">See <see cref="CopyRecords.HasUnconfirmed"/>.</param>
-    public void OnStarted(RepairTask? task, bool hasUnconfirmedCopies)
+    /// <param name="cluster">The health of the cluster's file.</param>
+    public void Start(FileHealth cluster)
     {
         databases.Missing.Lost += OnLost;
-        if (task is not null)
+        health.Update(DatabaseName.Cluster, _ => cluster);
+        if (health.IsReplacingAll)
         {
-            health.Update(DatabaseName.Cluster, file => file.MustBeReplaced(task.Reason, task.Since));
-            LogRepairBegins(task.Reason);
-            OnMovedAside(task);
+            LogRepairBegins(cluster.Reason!);
+            RequestAll(cluster);
             return;
         }
 
@@ -51,7 +66,7 @@ internal sealed partial class RepairCoordinator(
             OnLost(name, missing);
         }
 
-        if (hasUnconfirmedCopies)
+        if (copies.HasUnconfirmed)
         {
             verifier.Demand();
         }
@@ -68,80 +83,238 @@ internal sealed partial class RepairCoordinator(
         return !awaitsOperator && !isCatchingUp;
     }
 
-    /// <summary>Called by a worker before a file is discarded.</summary>
-    /// <exception cref="DatabaseTamperedException">There is no other node.</exception>
-    public void OnRepairBegins(RepairRequest request)
+    // Doubt
+
+    /// <summary>A lane waits at an entry that has a different effect here than recorded. Needs that lane.</summary>
+    public void Diverge(Divergence divergence) => health.Update(divergence.Database, file => file.Diverged(divergence));
+
+    /// <summary>The lane has applied that entry with this node's effect. Needs that lane.</summary>
+    public void EndDivergence(string name) => health.Update(name, file => file.DivergenceEnded());
+
+    /// <inheritdoc cref="FileHealth.Disputed"/>
+    public void Dispute(string name, bool isDisputed) => health.Update(name, file => file.Disputed(isDisputed));
+
+    /// <summary>A comparison has outvoted a file. It stays in place, but no peer may copy it.</summary>
+    public void Outvote(string name) => Withdraw(name, file => file.FoundDifferent());
+
+    // Condemn
+
+    /// <summary>Refuses clients and peers a file from now on, and has its lane set it aside. Does nothing if that has begun.</summary>
+    /// <param name="request">The file, and its problem.</param>
+    /// <param name="unfitDonors">The nodes whose files may be just as bad.</param>
+    public void Condemn(RepairRequest request, params IReadOnlyList<NodeId> unfitDonors)
+    {
+        if (health.Of(request.Database).IsBeingReplaced)
+        {
+            return;
+        }
+
+        if (unfitDonors.Count > 0)
+        {
+            // With five voters, two nodes can be outvoted together. The other one may not know it yet, and would hand out its bad file.
+            requests.Avoid(request.Database, unfitDonors);
+        }
+
+        Withdraw(request.Database, file => file.Condemned(request.Reason, Now));
+        scheduler.Repair(request);
+    }
+
+    /// <summary>A step has found a bad file. It need not have that file's lane.</summary>
+    /// <param name="worker">The step's worker.</param>
+    /// <param name="reason">The problem, as a sentence.</param>
+    /// <param name="path">The file; null if it is unknown.</param>
+    public void OnDamage(Worker worker, string reason, string? path)
+    {
+        if (worker.Step!.Scope is { IsExclusive: true })
+        {
+            SetAllAside(reason);
+            return;
+        }
+
+        // The whole folder may have been deleted.
+        var name = (File.Exists(databases.ClusterPath) ? databases.NameOf(path) : null) ?? DatabaseName.Cluster;
+        Condemn(new(reason, name));
+        if (worker.Step.Scope?.Lane == DatabaseName.Cluster && name != DatabaseName.Cluster)
+        {
+            // The operation runs again when the database is set aside.
+            scheduler.Discard(worker);
+            databases.RollBackCluster();
+        }
+    }
+
+    // Set aside
+
+    /// <summary>Moves a database's bad file to quarantine. Needs its lane, which skips its entries from now on.</summary>
+    /// <exception cref="DatabaseTamperedException">There is no other node to copy it from.</exception>
+    public void SetAside(RepairRequest request)
+    {
+        if (!databases.Names.Contains(request.Database))
+        {
+            Forget(request.Database);
+            return;
+        }
+
+        RequireDonor(request);
+        folder.Create();
+        databases.Missing.SetAside(request.Database, request.Reason);
+    }
+
+    /// <summary>
+    /// Moves all files to quarantine. Needs all lanes. Nothing is executed or applied until a snapshot from a peer is installed; the log
+    /// continues. Whether proposed writes are committed is decided by the log and the other nodes.
+    /// </summary>
+    /// <param name="reason">The problem, as a sentence.</param>
+    /// <exception cref="DatabaseTamperedException">There is no other node to copy them from.</exception>
+    public void SetAllAside(string reason)
+    {
+        scheduler.DiscardAll();
+        RequireDonor(new(reason));
+        Withdraw(DatabaseName.Cluster, file => file.Condemned(reason, Now));
+        LogRepairBegins(reason);
+        verifier.Forget();
+        handover.TransferNow();
+        foreach (var name in health.Files.Keys)
+        {
+            EndDivergence(name);
+        }
+
+        // Deleted or damaged folders may be the cause.
+        folder.Create();
+
+        // Not the last applied entry: an entry that changes no data is not recorded in any file, so no copy might ever include it.
+        var reached = health.IsReplacingAll ? health.Of(DatabaseName.Cluster).MinIndex : new(databases.FindLastIndex());
+        var marked = DatabaseQuarantine.Begin(folder, Now, reason, LogIndex.Max(reached, log.BaseIndex));
+        health.Update(DatabaseName.Cluster, file => file.SetAside(marked.QuarantineFolder, marked.MinIndex));
+        databases.MoveAside(marked.QuarantineFolder!);
+        RequestAll(marked);
+
+        // A snapshot that could not be opened was being installed.
+        SnapshotInstallation.End(folder);
+    }
+
+    // Install
+
+    /// <summary>Installs the copy of a missing database. Needs its lane.</summary>
+    /// <param name="snapshot">The copy. It is deleted if it cannot be used.</param>
+    /// <param name="tryCatchUp">Applies the entries that the lane has skipped since the copy was made; false if it cannot.</param>
+    public void Install(ReceivedSnapshot snapshot, Func<bool> tryCatchUp)
+    {
+        var (name, isInstalled) = (snapshot.Database, false);
+        if (databases.Missing.Contains(name))
+        {
+            Invariant.Check(!health.CanServe(name), "a missing file serves no client");
+
+            // Until it has caught up, the copy lacks entries that a start would not apply.
+            copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: false);
+            try
+            {
+                isInstalled = databases.Missing.TryInstall(name, snapshot.Path, tryCatchUp);
+            }
+            catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
+            {
+                LogDamagedCopy(name, e.Message);
+            }
+            catch (Exception e) when (InternalErrors.IsBug(e))
+            {
+                // The copy is deleted. The next one includes the entry that this node cannot apply.
+                errors.Log(name, e);
+            }
+
+            copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: true);
+        }
+
+        if (!isInstalled)
+        {
+            Reject(snapshot);
+            return;
+        }
+
+        databases.Missing.Found(name);
+        FileRemoval.DeleteFolder(snapshot.Folder);
+        OnInstalled(snapshot);
+    }
+
+    /// <summary>A snapshot has replaced the cluster's file (<see cref="SnapshotInstaller"/>). Needs all lanes.</summary>
+    public void OnClusterInstalled(ReceivedSnapshot snapshot)
+    {
+        LogSnapshotInstalled(snapshot.Index, databases.Missing.All.Count);
+        verifier.Forget();
+        foreach (var other in health.Files.Keys.Where(other => other != DatabaseName.Cluster))
+        {
+            health.Update(other, file => databases.Names.Contains(other) ? file.DivergenceEnded() : FileHealth.Good);
+        }
+
+        OnInstalled(snapshot);
+    }
+
+    /// <summary>Begins the repair again, because the snapshot that has replaced the files cannot be opened. Needs all lanes.</summary>
+    /// <param name="snapshot">The snapshot.</param>
+    /// <param name="reason">The problem, as a sentence.</param>
+    public void OnClusterDamaged(ReceivedSnapshot snapshot, string reason)
+    {
+        // It counts as a bad copy, or a donor that keeps sending it would fill the quarantine.
+        health.Update(DatabaseName.Cluster, file =>
+        {
+            var bad = file.FoundOutdated(reason, Now).Installed().Condemned(reason, Now);
+            return file.State == ContentState.Missing ? bad.SetAside(file.QuarantineFolder, file.MinIndex) : bad;
+        });
+        SetAllAside(reason);
+        requests.Done(snapshot, isInstalled: false);
+    }
+
+    /// <summary>Deletes a snapshot that cannot be used. Needs no lane.</summary>
+    public void Reject(ReceivedSnapshot snapshot)
+    {
+        FileRemoval.DeleteFolder(snapshot.Folder);
+        requests.Done(snapshot, isInstalled: false);
+    }
+
+    // Confirm
+
+    /// <summary>A comparison has found this node's content equal to a majority's.</summary>
+    /// <param name="database">The file; null for all.</param>
+    /// <param name="index">The comparison's first entry.</param>
+    public void Confirm(string? database, LogIndex index)
+    {
+        if (!copies.Confirm(database, index) && database is null)
+        {
+            // A copy has arrived during the verification.
+            verifier.Demand();
+        }
+
+        foreach (var name in health.Files.Keys.Where(name => name == (database ?? name)))
+        {
+            health.Update(name, file => file.FoundEqual());
+        }
+    }
+
+    /// <summary>A database was dropped or restored, so doubts about its old file end. A restore may have left it missing.</summary>
+    public void Forget(string name) => health.Update(name, file => databases.Missing.Contains(name) ? file : FileHealth.Good);
+
+    private void Withdraw(string name, Func<FileHealth, FileHealth> apply)
+    {
+        health.Update(name, apply);
+        Withdrawn?.Invoke(name);
+    }
+
+    private void RequireDonor(RepairRequest request)
     {
         if (directory.Peers.Count == 0 && !request.IsObsolete)
         {
             throw new DatabaseTamperedException($"{request.Reason} {NoDonor}");
         }
-
-        if (request.Database != DatabaseName.Cluster)
-        {
-            return;
-        }
-
-        badFiles.MarkBad(DatabaseName.Cluster, request.Reason);
-        LogRepairBegins(request.Reason);
-        verifier.Forget();
-        handover.TransferNow();
     }
 
-    /// <summary>All files were moved aside.</summary>
-    public void OnMovedAside(RepairTask task)
-    {
-        requests.WantAll(task.MinIndex);
-        LogMovedAside("all databases were", task.QuarantineFolder);
-        ReportIfBeyondRepair(DatabaseName.Cluster);
-    }
-
-    /// <summary>A snapshot has replaced a file.</summary>
-    public void OnInstalled(ReceivedSnapshot snapshot)
-    {
-        var (name, old) = (snapshot.Database, health.Of(snapshot.Database));
-        var wasBad = old is { State: not ContentState.Good, IsOutdated: false };
-        if (snapshot.IsOfCluster)
-        {
-            verifier.Forget();
-            foreach (var other in health.Files.Keys.Where(other => other != name))
-            {
-                health.Update(other, file => databases.Names.Contains(other) ? file.DivergenceEnded() : FileHealth.Good);
-            }
-        }
-
-        if (wasBad && !snapshot.IsOfCluster)
-        {
-            verifier.Replaced(name);
-        }
-        else if (wasBad || snapshot.Origin != 0 || options.Maintenance.VerifyInterval > TimeSpan.Zero)
-        {
-            verifier.Demand();
-        }
-
-        health.Update(name, file => file.Replaced(isOfConfirmed: snapshot.Origin == 0));
-        if (wasBad)
-        {
-            LogRepaired(snapshot.IsOfCluster ? "for each database that arrives" : $"for the database \"{name}\" again");
-        }
-        else if (old.IsOutdated && databases.Missing.All.IsEmpty)
-        {
-            LogCaughtUp();
-        }
-    }
-
-    /// <summary>Nodes as text, such as <c>nodes 1 and 2</c>.</summary>
-    internal static string Names(IReadOnlyList<NodeId> nodes) =>
-        nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
-
+    /// <summary>A database has no file from now on. It was set aside here, or by a start, a snapshot or a restore.</summary>
     private void OnLost(string name, MissingFile missing)
     {
-        badFiles.MarkBad(name, missing.Reason, missing.IsOutdated);
         if (missing.IsOutdated)
         {
+            Withdraw(name, file => file.FoundOutdated(missing.Reason, Now));
             return;
         }
 
+        Withdraw(name, file => file.Condemned(missing.Reason, Now).SetAside(missing.QuarantineFolder));
         if (missing.HasMissedRestore)
         {
             LogMissedRestore(name);
@@ -160,6 +333,46 @@ internal sealed partial class RepairCoordinator(
         ReportIfBeyondRepair(name);
     }
 
+    private void RequestAll(FileHealth cluster)
+    {
+        requests.WantAll(cluster.MinIndex);
+        LogMovedAside("all databases were", cluster.QuarantineFolder!);
+        ReportIfBeyondRepair(DatabaseName.Cluster);
+    }
+
+    private void OnInstalled(ReceivedSnapshot snapshot)
+    {
+        // A database that is still missing may have its last copy there.
+        if (databases.Missing.All.IsEmpty)
+        {
+            DatabaseQuarantine.DeleteOldest(folder);
+        }
+
+        var (name, old) = (snapshot.Database, health.Of(snapshot.Database));
+        var wasBad = old.State is not (ContentState.Good or ContentState.Outdated);
+        if (wasBad && !snapshot.IsOfCluster)
+        {
+            verifier.Replaced(name);
+        }
+        else if (wasBad || snapshot.Origin != 0 || options.Maintenance.VerifyInterval > TimeSpan.Zero)
+        {
+            verifier.Demand();
+        }
+
+        // An outdated cluster's file serves until the moment when the snapshot replaces it.
+        health.Update(name, file => (snapshot.IsOfCluster ? file.FoundOutdated("", Now) : file).Installed(snapshot.Origin == 0));
+        if (wasBad)
+        {
+            LogRepaired(snapshot.IsOfCluster ? "for each database that arrives" : $"for the database \"{name}\" again");
+        }
+        else if (old.IsOutdated && databases.Missing.All.IsEmpty)
+        {
+            LogCaughtUp();
+        }
+
+        requests.Done(snapshot, isInstalled: true);
+    }
+
     private void ReportIfBeyondRepair(string name)
     {
         if (health.Of(name) is { IsBeyondRepair: true, Reason: { } reason })
@@ -167,6 +380,20 @@ internal sealed partial class RepairCoordinator(
             LogGivesUp(BeyondRepair, reason);
         }
     }
+
+    [LoggerMessage(
+        EventId = 406,
+        Level = LogLevel.Information,
+        Message = "Installed a snapshot at entry {Index}. This node follows the log from there, and needs copies of {Count} databases."
+    )]
+    private partial void LogSnapshotInstalled(LogIndex index, int count);
+
+    [LoggerMessage(
+        EventId = 446,
+        Level = LogLevel.Warning,
+        Message = "The copy of \"{Database}\" cannot be used, and another one is requested. {Reason}"
+    )]
+    private partial void LogDamagedCopy(string database, string reason);
 
     [LoggerMessage(
         EventId = 424,

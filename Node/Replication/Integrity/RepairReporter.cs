@@ -1,26 +1,14 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
-using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>Describes the repairs on this node, for its status, its log and other nodes.</summary>
-internal sealed partial class RepairReporter(
-    DatabaseSet databases,
-    HealthMonitor health,
-    BadFileRemover remover,
-    CopyRequests requests,
-    DivergenceHandler divergences,
-    ILogger logger
-)
+internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests requests, DivergenceHandler divergences, ILogger logger)
 {
     /// <summary>A status names at most this many databases.</summary>
     private const int DatabasesMax = 100;
 
     private bool _wasStalled;
-
-    /// <summary>Whether all files were moved aside, so that this node waits for a snapshot.</summary>
-    public bool IsReplacingAll => remover.Repair is not null;
 
     /// <summary>The replacement of this node's files, or the pending decisions about them; null if there are none.</summary>
     public RepairStatus? View
@@ -53,7 +41,7 @@ internal sealed partial class RepairReporter(
     public string? FindObstacle(string? database) =>
         health.FindFailing(database, file => file.Divergence is null) is { } name
             ? $"it waits for the voters' decision about entry {health.Of(name).Divergence?.Index}"
-        : remover.Repair is not null ? "its data is being replaced"
+        : health.IsReplacingAll ? "its data is being replaced"
         : requests.LacksEntries ? "it needs a snapshot to catch up"
         : null;
 
@@ -74,15 +62,11 @@ internal sealed partial class RepairReporter(
         var file = health.Of(name);
         if (file.Reason is { } reason)
         {
-            var quarantine =
-                name == DatabaseName.Cluster
-                    ? remover.Repair?.QuarantineFolder
-                    : databases.Missing.All.GetValueOrDefault(name)?.QuarantineFolder;
             var step =
-                remover.Repair is null && !databases.Missing.Contains(name) ? "The bad file will be moved aside."
+                file.State == ContentState.Condemned ? "The bad file will be moved aside."
                 : file.IsBeyondRepair ? RepairCoordinator.BeyondRepair
                 : requests.Describe(name);
-            return RepairStatus.Of(reason, file.Since, step, quarantine);
+            return RepairStatus.Of(reason, file.Since, step, file.QuarantineFolder);
         }
 
         return divergences.Describe(name);

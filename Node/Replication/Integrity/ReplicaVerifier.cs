@@ -16,7 +16,6 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="position">How far the databases have applied the log.</param>
 /// <param name="local">This node's part of the comparisons.</param>
 /// <param name="runner">Runs the verifications for which this class finds the time.</param>
-/// <param name="events">Receives the results.</param>
 /// <param name="logger">Logs failures of background work.</param>
 internal sealed class ReplicaVerifier(
     NodeId self,
@@ -25,7 +24,6 @@ internal sealed class ReplicaVerifier(
     ReplicaPosition position,
     LocalComparisons local,
     VerificationRunner runner,
-    IVerificationEvents events,
     NodeRuntime runtime,
     ILogger logger
 ) : IDisposable
@@ -37,6 +35,12 @@ internal sealed class ReplicaVerifier(
     private VerificationResult? _lastOfAll;
     private volatile VerificationRun? _requested;
     private volatile VerificationResult? _last;
+
+    /// <summary>
+    /// Raised on any thread with the result for a single database or a whole verification, and whether it is about this node's current
+    /// content.
+    /// </summary>
+    public event Action<VerificationResult, bool>? Finished;
 
     /// <summary>The last verification, or a later comparison that found something; null if there was none.</summary>
     public VerificationResult? Last => _last;
@@ -76,9 +80,6 @@ internal sealed class ReplicaVerifier(
             return _schedule.WasIntact(database);
         }
     }
-
-    /// <inheritdoc cref="LocalComparisons.Begin"/>
-    public void Begin(LogIndex index, CompareOperation operation) => local.Begin(index, operation);
 
     /// <summary>Has a database compared soon, with its indexes.</summary>
     public void Suspect(string database)
@@ -283,7 +284,7 @@ internal sealed class ReplicaVerifier(
             _last = result.Database is null || result.HasFindings ? result : _last;
         }
 
-        events.Finished(result, isOfContent);
+        Finished?.Invoke(result, isOfContent);
     }
 
     private VerificationPlan PlanOne(string name) => new(VerificationScope.One, position.Applied.Value, [name], _ => true, Repairs: true);

@@ -13,7 +13,7 @@ internal sealed partial class VerdictHandler(
     CopyRecords copies,
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
-    BadFiles badFiles,
+    RepairCoordinator repair,
     NodeInstruments instruments,
     TimeProvider time,
     ILogger logger
@@ -37,17 +37,7 @@ internal sealed partial class VerdictHandler(
     {
         if (isOfContent && result.Scope != VerificationScope.Changed && result.HealthOf(Self) == ComparisonVerdict.Healthy)
         {
-            copies.Confirm(result.Database, result.FirstIndex);
-            if (result.Database is null && copies.HasUnconfirmed)
-            {
-                // A copy has arrived during the verification.
-                verifier.Demand();
-            }
-
-            foreach (var name in health.Files.Keys.Where(name => name == (result.Database ?? name)))
-            {
-                health.Update(name, file => file.FoundEqual());
-            }
+            repair.Confirm(result.Database, result.FirstIndex);
         }
 
         if (result.Database is { } database)
@@ -102,7 +92,7 @@ internal sealed partial class VerdictHandler(
             {
                 var reason =
                     $"At entry {result.Index}, an operator has chosen the database \"{database}\" of {RepairCoordinator.Names(healthy)}.";
-                badFiles.Discard(database, reason, [.. directory.Peers.Except(healthy)]);
+                repair.Condemn(new(reason, database), [.. directory.Peers.Except(healthy)]);
             }
 
             return;
@@ -115,14 +105,14 @@ internal sealed partial class VerdictHandler(
             return;
         }
 
-        badFiles.MarkOutvoted(database);
+        repair.Outvote(database);
         if (result.Repairs)
         {
             var what = result.Nodes.Single(n => n.Node == Self).Damage is { } damage
                 ? $"is damaged ({damage})"
                 : $"differs from the majority ({RepairCoordinator.Names(healthy)})";
             NodeId[] unfit = [.. result.Nodes.Where(n => n.Health >= ComparisonVerdict.Differs).Select(n => n.Node)];
-            badFiles.Discard(database, $"At entry {result.Index}, this node's database \"{database}\" {what}.", unfit);
+            repair.Condemn(new($"At entry {result.Index}, this node's database \"{database}\" {what}.", database), unfit);
         }
     }
 

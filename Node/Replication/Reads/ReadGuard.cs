@@ -4,7 +4,6 @@ using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Reads;
 
@@ -14,12 +13,11 @@ namespace DistDb.Node.Replication.Reads;
 /// </summary>
 internal sealed class ReadGuard(
     DatabaseSet databases,
-    WriteScheduler scheduler,
+    RepairCoordinator repair,
     HealthMonitor health,
     DamagePolicy damage,
     TentativeCopies copies,
-    NodeAvailability availability,
-    TimeProvider time
+    NodeAvailability availability
 )
 {
     /// <summary>Whether rows of a database may be given to a client now.</summary>
@@ -115,9 +113,7 @@ internal sealed class ReadGuard(
                 return DatabaseWriter.Damaged(e);
             }
 
-            var reason = $"A query found damage. {databases.DescribeDamage(e)}";
-            health.Update(database, h => h.MustBeReplaced(reason, time.GetUtcNow()));
-            scheduler.Repair(new(reason, database));
+            repair.Condemn(new($"A query found damage. {databases.DescribeDamage(e)}", database));
         }
 
         return null;

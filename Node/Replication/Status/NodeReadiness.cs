@@ -60,7 +60,7 @@ internal sealed class NodeReadiness(
                 "This node leads, but cannot commit: too many voters are down, or need a snapshot to catch up.",
             ReadinessAspect.Leader when IsLeaderDoubted =>
                 $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is in doubt; see its status.",
-            ReadinessAspect.Membership or ReadinessAspect.Progress when repair.IsReplacingAll && !progress.IsReceiving => null,
+            ReadinessAspect.Membership or ReadinessAspect.Progress when health.IsReplacingAll && !progress.IsReceiving => null,
             ReadinessAspect.Membership when applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",

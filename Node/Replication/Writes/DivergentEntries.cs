@@ -19,7 +19,7 @@ internal sealed class DivergentEntries(
     AppliedState applied,
     LocalReplayResults replayed,
     HealthMonitor health,
-    IWriteEvents events,
+    DivergenceHandler handler,
     TimeProvider time
 )
 {
@@ -32,9 +32,7 @@ internal sealed class DivergentEntries(
         }
 
         var (name, now) = (worker.Step!.Scope!.Lane, time.GetUtcNow());
-        var divergence = new Divergence(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name);
-        health.Update(name, file => file.Diverged(divergence));
-        events.Diverged(divergence);
+        handler.OnDiffered(new(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name));
     }
 
     /// <summary>
@@ -59,9 +57,7 @@ internal sealed class DivergentEntries(
 
         var reason = $"A bug in DistDb keeps this node from applying entry {index} to the database \"{name}\" (event 444).";
         var effect = replayed.OverruledAt(index) ?? EffectDigest.OfBug(self.Value);
-        var divergence = new Divergence(index, effect, reason, time.GetUtcNow(), IsOfCommit: false, name) { IsOfBug = true };
-        health.Update(name, file => file.Diverged(divergence));
-        events.Diverged(divergence);
+        handler.OnDiffered(new(index, effect, reason, time.GetUtcNow(), IsOfCommit: false, name) { IsOfBug = true });
     }
 
     /// <summary>A majority sees the same effect as this node, so the entry is applied with it. This is never interrupted.</summary>
@@ -88,8 +84,7 @@ internal sealed class DivergentEntries(
         applied.Count(batch.Writes.Count);
         scheduler.Opened(worker, overruled);
         scheduler.Applied(worker, overruled);
-        health.Update(divergence.Database, file => file.DivergenceEnded());
-        events.Overruled(divergence);
+        handler.OnOverruled(divergence);
     }
 
     /// <summary>
@@ -100,7 +95,7 @@ internal sealed class DivergentEntries(
     {
         databases.RecordUpheld(index.Value);
         replayed.Uphold(index);
-        events.Upheld(index);
+        handler.LogUpheld(index);
     }
 
     /// <summary>Executes and commits an entry with the effect that it has on this node.</summary>

@@ -21,7 +21,7 @@ internal sealed partial class EntryApplier(
     PendingWrites pending,
     ReplicaPosition position,
     AppliedState applied,
-    HealthMonitor health,
+    RepairCoordinator repair,
     NodeInstruments instruments,
     NodeRuntime runtime,
     ILogger logger
@@ -248,11 +248,11 @@ internal sealed partial class EntryApplier(
         {
             case DropDatabaseOperation drop:
                 instruments.ForgetDatabase(drop.Name);
-                health.Update(drop.Name, _ => FileHealth.Good);
+                repair.Forget(drop.Name);
                 break;
             case LoadDatabaseOperation load:
-                health.Update(load.Staging, _ => FileHealth.Good);
-                health.Update(load.Name, file => databases.Missing.Contains(load.Name) ? file : FileHealth.Good);
+                repair.Forget(load.Staging);
+                repair.Forget(load.Name);
                 break;
         }
     }

@@ -1,12 +1,13 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>Reads entries and the cluster's state for the <see cref="WriteScheduler"/>, which knows no files and no formats.</summary>
 /// <param name="startWorker">See <see cref="WriteWorkers.StartWorker"/>.</param>
-internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, IWriteEvents events, Action startWorker) : ILaneHost
+internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, LocalComparisons comparisons, Action startWorker) : ILaneHost
 {
     public bool IsUnformed => !applied.IsFormed;
 
@@ -24,7 +25,7 @@ internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, IWri
         applied.Anticipate(entry.Index, batch);
         if (batch.Writes is [{ Command.Operation: CompareOperation compare }])
         {
-            events.ComparisonCommitted(entry.Index, compare);
+            comparisons.Begin(entry.Index, compare);
         }
 
         return batch.Writes is [{ Command: { Operation: CreateTokenOperation or RevokeTokenOperation, Id: var id } }] ? id : null;

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Platform;
@@ -16,8 +17,9 @@ internal sealed class SnapshotInstaller(
     RaftLoop raft,
     AppliedState applied,
     LaneRestart lanes,
-    BadFileRemover remover,
-    CopyInstaller copies,
+    HealthMonitor health,
+    CopyRecords copies,
+    RepairCoordinator repair,
     NodeRuntime runtime,
     CancellationToken stopped
 )
@@ -25,9 +27,9 @@ internal sealed class SnapshotInstaller(
     /// <summary>Replaces the cluster's file, and starts the log after it. The databases that have changed become missing.</summary>
     public void Install(ReceivedSnapshot snapshot)
     {
-        var repair = remover.Repair;
+        var hasFiles = !health.IsReplacingAll;
         var isAhead = lanes.WouldSkip(snapshot.Index);
-        var isNeeded = repair is null ? isAhead : snapshot.Index >= repair.MinIndex;
+        var isNeeded = hasFiles ? isAhead : snapshot.Index >= health.Of(DatabaseName.Cluster).MinIndex;
         if (isNeeded && !TryReadMembership(ref snapshot))
         {
             isNeeded = false;
@@ -35,7 +37,7 @@ internal sealed class SnapshotInstaller(
 
         try
         {
-            isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot, hasFiles: repair is null), stopped);
+            isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot, hasFiles), stopped);
         }
         catch (OperationCanceledException)
         {
@@ -45,9 +47,9 @@ internal sealed class SnapshotInstaller(
         if (isNeeded)
         {
             databases.KeepCurrent(snapshot.Positions);
-            copies.Record(snapshot, isComplete: true);
+            copies.Add(snapshot.Database, snapshot.Index, snapshot.Origin, isComplete: true);
             SnapshotInstallation.Begin(folder, snapshot);
-            if (repair is not null)
+            if (!hasFiles)
             {
                 DatabaseQuarantine.End(folder);
             }
@@ -59,8 +61,7 @@ internal sealed class SnapshotInstaller(
             }
             catch (StorageFailedException e) when (e.IsDamage)
             {
-                remover.OnDamagedSnapshot($"The snapshot at entry {snapshot.Index} is damaged: {e.Reason}.");
-                copies.Finish(snapshot, isInstalled: false);
+                repair.OnClusterDamaged(snapshot, $"The snapshot at entry {snapshot.Index} is damaged: {e.Reason}.");
                 return;
             }
 
@@ -76,13 +77,12 @@ internal sealed class SnapshotInstaller(
 
             SnapshotInstallation.End(folder);
             lanes.Resume(known: snapshot.Index, hasSkipped: isAhead);
-            remover.EndRepair();
-            copies.Finish(snapshot, isInstalled: true);
+            repair.OnClusterInstalled(snapshot);
         }
         else
         {
             // The snapshot is too old or damaged, or it conflicts with this node's log.
-            copies.Reject(snapshot);
+            repair.Reject(snapshot);
         }
     }
 

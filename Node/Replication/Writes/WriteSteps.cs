@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Transactions;
 
 namespace DistDb.Node.Replication.Writes;
@@ -17,8 +18,7 @@ internal sealed class WriteSteps(
     BatchExecutor batches,
     EntryApplier entries,
     DivergentEntries divergent,
-    BadFileRemover remover,
-    CopyInstaller copies,
+    RepairCoordinator repair,
     SnapshotInstaller snapshots,
     LogRetention retention,
     InternalErrors errors
@@ -39,11 +39,11 @@ internal sealed class WriteSteps(
         }
         catch (DatabaseTamperedException e) when (step is not (WriteStep.Repair or WriteStep.SetAside))
         {
-            remover.OnDamage(worker, e.Message, e.Path);
+            repair.OnDamage(worker, e.Message, e.Path);
         }
         catch (StorageFailedException e) when (e.IsDamage)
         {
-            remover.OnDamage(worker, databases.DescribeDamage(e), e.Path);
+            repair.OnDamage(worker, databases.DescribeDamage(e), e.Path);
         }
     }
 
@@ -146,19 +146,21 @@ internal sealed class WriteSteps(
                 divergent.Uphold(index);
                 break;
             case WriteStep.Repair(var request):
-                remover.BeginRepair(request.Reason);
+                repair.SetAllAside(request.Reason);
                 break;
             case WriteStep.SetAside(var request):
-                remover.SetAside(worker, request);
+                transactions.EntryDiscarded(scheduler.Discard(worker));
+                transactions.DatabaseGone(request.Database);
+                repair.SetAside(request);
                 break;
             case WriteStep.InstallOne(var snapshot):
-                copies.InstallOne(worker, snapshot);
+                repair.Install(snapshot, () => entries.TryCatchUp(worker, snapshot.Index));
                 break;
             case WriteStep.Install(var snapshot):
                 snapshots.Install(snapshot);
                 break;
             case WriteStep.Reject(var snapshot):
-                copies.Reject(snapshot);
+                repair.Reject(snapshot);
                 break;
             case WriteStep.Record(var first, var last):
                 entries.Record(worker, first, last);

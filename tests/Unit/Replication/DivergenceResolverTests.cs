@@ -41,7 +41,8 @@ public sealed class DivergenceResolverTests : IDisposable
             () => _members,
             () => [_one, _two, _learner],
             (to, message) => _sent.Add((to, (ReplayVote)message)),
-            _health
+            _health,
+            (name, isDisputed) => _health.Update(name, file => file.Disputed(isDisputed))
         );
     }
 
@@ -93,12 +94,12 @@ public sealed class DivergenceResolverTests : IDisposable
         _applied.Dispatch(_entry);
         _health.Update(Main, file => file.DivergenceEnded());
         (EffectOf(9), EffectOf(10)).Should().Be((Recorded, Other));
-        _health.Update(Main, file => file.MustBeReplaced("", DateTimeOffset.UnixEpoch));
+        _health.Update(Main, file => file.Condemned("", DateTimeOffset.UnixEpoch));
         EffectOf(10).Should().BeNull();
 
         Directory.CreateDirectory(new NodeFolder(_folder.FullName, new(0)).Path);
         _copies.Add(Main, _entry, origin: 101, isComplete: true);
-        _health.Update(Main, file => file.Replaced());
+        _health.Update(Main, file => file.SetAside(null).Installed());
         _applied.Dispatch(new(12));
         EffectOf(10).Should().Be(Other, "this node knows the decision");
         EffectOf(9).Should().BeNull("it came with the copy");
@@ -199,7 +200,7 @@ public sealed class DivergenceResolverTests : IDisposable
         _resolver.Receive(_two, Vote(_two, _entry, Other, isQuestion: true), 0);
         Positions(50).Should().Equal((_entry, Recorded, Other));
         _health.Of(Main).IsDisputed.Should().BeTrue();
-        _health.Update(Main, file => file.MustBeReplaced("", DateTimeOffset.UnixEpoch));
+        _health.Update(Main, file => file.Condemned("", DateTimeOffset.UnixEpoch));
         _resolver.Sweep(100).Should().BeEmpty();
         _health.Of(Main).IsDisputed.Should().BeFalse();
     }

@@ -1,3 +1,4 @@
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Tests.Support;
 
@@ -10,8 +11,25 @@ public sealed class FileHealthTests
     {
         ["found equal"] = h => h.FoundEqual(),
         ["found different"] = h => h.FoundDifferent(),
-        ["must be replaced"] = h => h.MustBeReplaced("The disk is bad.", DateTimeOffset.UnixEpoch),
-        ["replaced"] = h => h.Replaced(),
+        ["disputed"] = h => h.Disputed(true),
+        ["diverged"] = h => h.Diverged(new(new(7), 1, "", DateTimeOffset.UnixEpoch, IsOfCommit: false, "main")),
+        ["vote won"] = h => h.Disputed(false).DivergenceEnded(),
+        ["condemned"] = h => h.Condemned("The disk is bad.", DateTimeOffset.UnixEpoch),
+        ["set aside"] = h => h.SetAside("quarantine"),
+        ["found outdated"] = h => h.FoundOutdated("The disk is bad.", DateTimeOffset.UnixEpoch),
+        ["installed"] = h => h.Installed(),
+    };
+
+    /// <summary>The events that lead to each state.</summary>
+    private static readonly Dictionary<string, string> _ways = new()
+    {
+        ["Good"] = "found equal",
+        ["Disputed"] = "disputed",
+        ["Outvoted"] = "found different",
+        ["Divergent"] = "diverged",
+        ["Condemned"] = "condemned",
+        ["Missing"] = "condemned, set aside",
+        ["Outdated"] = "found outdated",
     };
 
     /// <summary>The table in docs/architecture.md: state, event, next state.</summary>
@@ -20,7 +38,7 @@ public sealed class FileHealthTests
         get
         {
             var table = File.ReadLines(Repository.PathOf("docs/architecture.md"))
-                .SkipWhile(line => !line.StartsWith("| state |", StringComparison.Ordinal))
+                .SkipWhile(line => !line.StartsWith("| file |", StringComparison.Ordinal))
                 .TakeWhile(line => line.StartsWith('|'))
                 .Select(line => line.Split('|')[1..^1].Select(cell => cell.Trim().Trim('`')).ToArray())
                 .ToList();
@@ -41,36 +59,53 @@ public sealed class FileHealthTests
     [MemberData(nameof(Transitions))]
     public void Each_event_leads_to_the_documented_state(string state, string happened, string expected)
     {
-        var next = _events[happened](In(Enum.Parse<ContentState>(state)));
-        next.State.Should().Be(Enum.Parse<ContentState>(expected));
-        next.Reason.Should().Be(next.State == ContentState.BeingReplaced ? "The disk is bad." : null);
+        var apply = () => _events[happened](After(_ways[state]));
+        if (expected == "-")
+        {
+            apply.Should().Throw<InvariantViolationException>();
+            return;
+        }
+
+        var next = apply();
+        var name = next switch
+        {
+            { IsBeingReplaced: false, Divergence: not null } => "Divergent",
+            { State: ContentState.Good, IsDisputed: true } => "Disputed",
+            _ => next.State.ToString(),
+        };
+        name.Should().Be(expected);
+        next.Reason.Should().Be(next.IsBeingReplaced ? "The disk is bad." : null);
     }
 
     [Fact]
     public void A_file_is_beyond_repair_after_three_bad_copies_in_a_row()
     {
-        const string Repair = "must be replaced, replaced";
-        After($"{Repair}, {Repair}, must be replaced").IsBeyondRepair.Should().BeFalse();
+        const string Repair = "condemned, set aside, installed";
+        After($"{Repair}, {Repair}, condemned").IsBeyondRepair.Should().BeFalse();
         After($"{Repair}, {Repair}, {Repair}").IsBeyondRepair.Should().BeFalse();
-        After($"{Repair}, {Repair}, {Repair}, must be replaced").IsBeyondRepair.Should().BeTrue();
-        After($"{Repair}, {Repair}, found equal, {Repair}, must be replaced").IsBeyondRepair.Should().BeFalse();
-        After($"{Repair}, {Repair}, must be replaced").Replaced(isOfConfirmed: false).RepairCount.Should().Be(2);
-        After("replaced, replaced, replaced, must be replaced").IsBeyondRepair.Should().BeFalse();
-
-        static FileHealth After(string events) => events.Split(", ").Aggregate(new FileHealth(), (health, name) => _events[name](health));
+        After($"{Repair}, {Repair}, {Repair}, condemned").IsBeyondRepair.Should().BeTrue();
+        After($"{Repair}, {Repair}, found equal, {Repair}, condemned").IsBeyondRepair.Should().BeFalse();
+        After($"{Repair}, {Repair}, condemned, set aside").Installed(isOfConfirmed: false).RepairCount.Should().Be(2);
+        const string CatchUp = "found outdated, installed";
+        After($"{CatchUp}, {CatchUp}, {CatchUp}, condemned").IsBeyondRepair.Should().BeFalse();
     }
 
     [Fact]
-    public void The_documented_state_table_is_complete() =>
-        Transitions.Should().HaveCount(Enum.GetValues<ContentState>().Length * _events.Count);
+    public void The_documented_state_table_is_complete()
+    {
+        _ways.Keys.Should().Contain(Enum.GetNames<ContentState>());
+        Transitions.Should().HaveCount(_ways.Count * _events.Count);
+    }
 
     [Theory]
     [InlineData(nameof(ContentState.Good), true, true, true)]
     [InlineData(nameof(ContentState.Outvoted), true, false, false)]
-    [InlineData(nameof(ContentState.BeingReplaced), false, false, false)]
+    [InlineData(nameof(ContentState.Condemned), false, false, false)]
+    [InlineData(nameof(ContentState.Missing), false, false, false)]
+    [InlineData(nameof(ContentState.Outdated), false, false, false)]
     public void The_state_determines_the_permissions(string state, bool canServe, bool isTrusted, bool isSound)
     {
-        var health = In(Enum.Parse<ContentState>(state));
+        var health = After(_ways[state]);
         (health.CanServe, health.IsTrusted, health.IsSound).Should().Be((canServe, isTrusted, isSound));
         (health.Disputed(true).CanServe, health.Disputed(true).IsTrusted).Should().Be((canServe, false));
 
@@ -82,15 +117,10 @@ public sealed class FileHealthTests
     [Fact]
     public void The_first_reason_for_a_replacement_is_kept()
     {
-        var health = In(ContentState.BeingReplaced).MustBeReplaced("Another.", DateTimeOffset.UtcNow);
+        var health = After("condemned").Condemned("Another.", DateTimeOffset.UtcNow);
         (health.Reason, health.Since).Should().Be(("The disk is bad.", DateTimeOffset.UnixEpoch));
     }
 
-    private static FileHealth In(ContentState state) =>
-        state switch
-        {
-            ContentState.Good => new FileHealth(),
-            ContentState.Outvoted => new FileHealth().FoundDifferent(),
-            _ => _events["must be replaced"](new FileHealth()),
-        };
+    private static FileHealth After(string events) =>
+        events.Split(", ").Aggregate(new FileHealth(), (health, name) => _events[name](health));
 }
