@@ -29,6 +29,7 @@ internal sealed class CopyRecords
 
     // Null after a change. It is asked for many times a second, and there may be thousands of copies.
     private bool? _hasUnconfirmed;
+    private bool _hasUnstoredConfirmation;
 
     /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
     /// <param name="folder">The node's folder. Its databases are closed.</param>
@@ -74,17 +75,20 @@ internal sealed class CopyRecords
     /// <summary>The origin of this node's own files.</summary>
     public ulong LogId { get; }
 
-    /// <summary>Whether a file may have the faults of another node's.</summary>
+    /// <summary>Whether a file may have the faults of another node's, or would count as such after a restart.</summary>
     public bool HasUnconfirmed
     {
         get
         {
             lock (_lock)
             {
-                return _hasUnconfirmed ??= _copies.Values.Any(copy => copy.Origin != 0);
+                return _hasUnstoredConfirmation || !AreAllConfirmed;
             }
         }
     }
+
+    /// <summary>The caller holds the lock.</summary>
+    private bool AreAllConfirmed => !(_hasUnconfirmed ??= _copies.Values.Any(copy => copy.Origin != 0));
 
     /// <summary>The last entry that a file has received with a copy, and not executed; zero if there is none.</summary>
     public LogIndex IndexOf(string name) => Find(name).Index;
@@ -130,10 +134,11 @@ internal sealed class CopyRecords
                 if (_copies.GetValueOrDefault(name) is { Origin: not 0 } copy && copy.Index < index)
                 {
                     (_copies[name], _isChanged, _hasUnconfirmed) = (copy with { Origin = 0 }, true, null);
+                    _hasUnstoredConfirmation = true;
                 }
             }
 
-            return !HasUnconfirmed;
+            return AreAllConfirmed;
         }
     }
 
@@ -195,6 +200,11 @@ internal sealed class CopyRecords
             }
 
             throw;
+        }
+
+        lock (_lock)
+        {
+            _hasUnstoredConfirmation &= _isChanged;
         }
     }
 
