@@ -144,6 +144,13 @@ internal sealed class DatabaseSet : IDisposable
     public bool IsReplacedAfter(string name, long index) => _list.IsReplacedAfter(name, index);
 
     /// <summary>
+    /// Whether a file that existed at an entry was certainly dropped since. False if this node is only too far behind to have it. Thread
+    /// safe.
+    /// </summary>
+    public bool IsDroppedAfter(string name, long index) =>
+        CreationOf(name) is { } created ? created > index : PositionOf(DatabaseName.Cluster) > index && IsOpen && !_list.HasFile(name);
+
+    /// <summary>
     /// Why clients cannot write to a database, as a sentence; null if they can, or if the database is not open. Thread safe.
     /// </summary>
     public string? FaultOf(string name) => _databases.Find(name)?.Writer.Fault;

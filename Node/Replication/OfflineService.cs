@@ -74,6 +74,7 @@ internal sealed class OfflineService
     public void Sweep(bool isUpToDate)
     {
         _isUpToDate = isUpToDate;
+        Outbox.ForgetDropped(_replica.Databases.Names);
         Writer.Sweep();
         _submitter.Sweep();
         Copies.Sweep(Writer.IsCutOff, database => _replica.Health.CanServe(database) && !_replica.Disks.Room.IsStalled);
@@ -166,8 +167,7 @@ internal sealed class OfflineService
             // Its writes become conflicts that name the address, and that their own tokens can still see.
             _ when _replica.Authority.CheckMove(database) is { Code: FailureCode.Moved } => false,
             { } current when ownCluster != cluster.ToString("N") => current != creation,
-            { } current => current > creation,
-            null => databases.PositionOf(DatabaseName.Cluster) > creation && databases.IsOpen && !databases.Names.Contains(database),
+            _ => databases.IsDroppedAfter(database, creation),
         };
         return isGone ? new(Outbox.Dropped, _time.GetUtcNow()) : null;
     }

@@ -312,6 +312,31 @@ public sealed class HealingTests
         cluster[1].Monitor.View.Repair!.Reason.Should().Contain("differs from the leader's");
     }
 
+    [ScenarioTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_record_of_a_copy_ends_with_its_database(bool missesDrop)
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        File.Delete(cluster.FolderOf(2).DatabasePath("b"));
+        File.Delete(cluster.FolderOf(2).DatabasePath("c"));
+        await cluster.StartAsync(2);
+        await RequireHealedAsync(cluster, "b", 0);
+        Recorded().Should().Contain(["b", "c"]);
+
+        await (missesDrop ? cluster.StopAsync(2) : Task.CompletedTask);
+        await ChangeAsync(cluster, new DropDatabaseOperation("b", IfExists: false));
+        await OutrunAsync(cluster);
+        await (missesDrop ? cluster.StartAsync(2) : Task.CompletedTask);
+
+        await RequireHealedAsync(cluster, "a", 50);
+        Recorded().Should().Contain("c").And.NotContain("b");
+
+        IEnumerable<string> Recorded() =>
+            File.ReadAllLines(Path.Combine(cluster.FolderOf(2).Path, CopyRecords.FileName)).Select(line => line.Split(' ')[^1]);
+    }
+
     /// <summary>Starts a cluster in which another program has changed node 1's file of <c>a</c>.</summary>
     private static async Task<ScenarioCluster> StartWithChangedFileAsync(string change = "INSERT INTO t VALUES (-1)")
     {

@@ -142,7 +142,20 @@ internal sealed class CopyRecords
         }
     }
 
-    /// <summary>Stores the confirmations, if the disk has room and the folder exists. Called regularly.</summary>
+    /// <summary>Deletes the records of dropped databases. A new one with the same name must not inherit an origin.</summary>
+    /// <param name="isDroppedAfter">Whether a database that existed at an entry was dropped since.</param>
+    public void ForgetDropped(Func<string, long, bool> isDroppedAfter)
+    {
+        lock (_lock)
+        {
+            foreach (var (name, _) in _copies.Where(copy => isDroppedAfter(copy.Key, copy.Value.Index.Value)).ToList())
+            {
+                (_isChanged, _hasUnconfirmed) = (_copies.Remove(name), null);
+            }
+        }
+    }
+
+    /// <summary>Stores the changes, if the disk has room and the folder exists. Called regularly.</summary>
     /// <exception cref="IOException">The disk failed.</exception>
     public void Sweep()
     {

@@ -66,6 +66,7 @@ internal sealed partial class RepairCoordinator(
             OnLost(name, missing);
         }
 
+        copies.ForgetDropped(databases.IsDroppedAfter);
         if (copies.HasUnconfirmed)
         {
             verifier.Demand();
@@ -244,6 +245,7 @@ internal sealed partial class RepairCoordinator(
             health.Update(other, file => databases.Names.Contains(other) ? file.DivergenceEnded() : FileHealth.Good);
         }
 
+        copies.ForgetDropped(databases.IsDroppedAfter);
         OnInstalled(snapshot);
     }
 
@@ -289,7 +291,11 @@ internal sealed partial class RepairCoordinator(
     }
 
     /// <summary>A database was dropped or restored, so doubts about its old file end. A restore may have left it missing.</summary>
-    public void Forget(string name) => health.Update(name, file => databases.Missing.Contains(name) ? file : FileHealth.Good);
+    public void Forget(string name)
+    {
+        health.Update(name, file => databases.Missing.Contains(name) ? file : FileHealth.Good);
+        copies.ForgetDropped(databases.IsDroppedAfter);
+    }
 
     private void Withdraw(string name, Func<FileHealth, FileHealth> apply)
     {

@@ -35,6 +35,7 @@ internal sealed class Outbox : IDisposable
 
     // For each database, the OfflineContext.Seen of a write that begins now.
     private readonly Dictionary<string, long> _seen = [];
+    private IReadOnlySet<string>? _lastNames;
     private (Guid Id, long Next)? _numbers;
     private long _lastPosition;
     private volatile ExceptionDispatchInfo? _failure;
@@ -143,6 +144,18 @@ internal sealed class Outbox : IDisposable
                 _queues[database].Unsettled.Remove(write.Number);
                 RemoveIfUnused(database);
             }
+        }
+    }
+
+    /// <summary>Forgets what was seen of dropped databases. Called regularly; it does not wait while another thread uses the disk.</summary>
+    /// <param name="names">The existing databases. The same instance means that none has changed.</param>
+    public void ForgetDropped(IReadOnlySet<string> names)
+    {
+        if (names != _lastNames && _lock.TryEnter())
+        {
+            _seen.Keys.Where(name => !names.Contains(name)).ToList().ForEach(name => _seen.Remove(name));
+            _lastNames = names;
+            _lock.Exit();
         }
     }
 

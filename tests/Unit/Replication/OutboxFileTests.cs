@@ -21,6 +21,19 @@ public sealed class OutboxFileTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
+    public void What_was_seen_of_a_database_ends_with_it()
+    {
+        using var outbox = Open();
+        outbox.End("a", outbox.Begin("a").Context, isApplied: true);
+        outbox.End("b", outbox.Begin("b").Context, isApplied: true);
+
+        outbox.ForgetDropped(new HashSet<string> { "b" });
+
+        outbox.Begin("a").Context.Seen.Should().Be(0);
+        outbox.Begin("b").Context.Seen.Should().BePositive();
+    }
+
+    [Fact]
     public void A_blocked_write_that_may_be_executed_can_be_discarded_only_after_a_fence()
     {
         using var outbox = Open();
