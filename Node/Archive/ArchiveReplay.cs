@@ -128,15 +128,6 @@ internal sealed class ArchiveReplay : IDisposable
         }
     }
 
-    /// <summary>Rolls back an entry for which <see cref="Apply"/> has found another effect.</summary>
-    public void Rollback()
-    {
-        foreach (var writer in _staging.Values.Append(_database))
-        {
-            writer?.Rollback();
-        }
-    }
-
     /// <summary>Closes the database, so that its file can be copied.</summary>
     /// <exception cref="PointInTimeException">The database does not exist at this entry.</exception>
     public void End(long index)

@@ -17,6 +17,10 @@ internal sealed class ArchivedLog
     private readonly ArchiveDownloads _downloads;
     private readonly Dictionary<ArchiveSegment, PointInTimeException> _failures = [];
 
+    // The overruled entries in the segments that were searched for them.
+    private readonly Dictionary<LogIndex, ArchivedEntry> _overruled = [];
+    private readonly HashSet<ArchiveSegment> _searched = [];
+
     private ArchivedLog(Guid clusterId, List<ArchiveSegment> pieces, ArchiveDownloads downloads)
     {
         _clusterId = clusterId;
@@ -93,11 +97,15 @@ internal sealed class ArchivedLog
             var ordered = candidates.OrderBy(_failures.ContainsKey).ThenByDescending(piece => piece.Last).ToList();
             foreach (var piece in ordered.TakeWhile(_ => next == start))
             {
+                var overlapping = candidates.Concat(_pieces.Skip(looked).TakeWhile(later => later.First <= piece.Last));
+                FindOverruled(overlapping.Where(other => other != piece));
                 using var entries = Read(piece, next).GetEnumerator();
                 while (TryMoveNext(piece, entries))
                 {
                     next = next.Next;
-                    yield return entries.Current;
+                    yield return entries.Current is { Overruled: null, Entry.Index: var index }
+                        ? _overruled.GetValueOrDefault(index, entries.Current)
+                        : entries.Current;
                 }
             }
 
@@ -129,27 +137,27 @@ internal sealed class ArchivedLog
         }
     }
 
-    /// <summary>
-    /// An entry from a segment that marks it as overruled; null if none does. Only the nodes that have won the vote mark it, and
-    /// <see cref="Read(LogIndex)"/> may have chosen a segment of the one that has lost.
-    /// </summary>
-    /// <exception cref="DiskFullException">A download or a decrypted segment does not fit.</exception>
-    public ArchivedEntry? FindOverruled(LogIndex index)
-    {
-        foreach (var piece in _pieces.Where(piece => piece.First <= index && index <= piece.Last))
-        {
-            using var entries = Read(piece, index).GetEnumerator();
-            if (TryMoveNext(piece, entries) && entries.Current.Overruled is not null)
-            {
-                return entries.Current;
-            }
-        }
-
-        return null;
-    }
-
     /// <summary>The first available entry after a gap at the given index; null if there is none.</summary>
     public LogIndex? FirstAfter(LogIndex index) => _pieces.Find(p => p.First > index)?.First;
+
+    /// <summary>
+    /// Notes the overruled entries of segments. Only the nodes that have won a vote mark its entry. With the loser's backup and segment
+    /// alone, the entry would have its recorded effect, and the restore would silently have data that the cluster has rejected.
+    /// </summary>
+    private void FindOverruled(IEnumerable<ArchiveSegment> pieces)
+    {
+        foreach (var piece in pieces.Where(_searched.Add))
+        {
+            using var entries = Read(piece, piece.First).GetEnumerator();
+            while (TryMoveNext(piece, entries))
+            {
+                if (entries.Current.Overruled is not null)
+                {
+                    _overruled[entries.Current.Entry.Index] = entries.Current;
+                }
+            }
+        }
+    }
 
     /// <summary>Reads the next entry of a segment. False at its end, and after a failure, which is recorded.</summary>
     private bool TryMoveNext(ArchiveSegment piece, IEnumerator<ArchivedEntry> entries)

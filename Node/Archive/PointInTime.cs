@@ -180,21 +180,7 @@ internal static class PointInTime
                 foreach (var archived in plan.Read(backup.Database))
                 {
                     cancellationToken.ThrowIfCancellationRequested();
-                    try
-                    {
-                        replay.Apply(archived);
-                    }
-                    catch (ReplayMismatchException)
-                    {
-                        if (log.FindOverruled(archived.Entry.Index) is not { } overruled)
-                        {
-                            throw;
-                        }
-
-                        replay.Rollback();
-                        replay.Apply(overruled);
-                    }
-
+                    replay.Apply(archived);
                     progress(Math.Max(0, archived.Entry.Index.Value - backup.Index));
                 }
 

@@ -437,6 +437,24 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
+    public void Result_of_the_outvoted_node_is_not_restored_from_its_own_backup_and_archive()
+    {
+        Sql("main", "CREATE TABLE t(a)");
+        var backup = BackUp("main");
+        Record(new(1, 1), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, new WriteEffect(1, 2)));
+        var disputed = _log.LastIndex.Value;
+        _archiver.Sweep(isLast: true);
+        _overruled.Clear();
+        Record(new(1, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
+        using var outvoted = OpenArchive("outvoted", node: 1);
+        outvoted.Sweep(isLast: true);
+
+        Refusal(backup, PointInTimeTarget.Last, "archive", "outvoted")
+            .Should()
+            .StartWith($"The nodes have overruled their leader in entry {disputed}, and its result here is not theirs.");
+    }
+
+    [Fact]
     public void Restore_stops_at_an_entry_that_writes_other_values()
     {
         Sql("main", "CREATE TABLE t AS SELECT 1 AS a");
