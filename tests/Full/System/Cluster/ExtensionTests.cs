@@ -67,6 +67,9 @@ public sealed class ExtensionTests : IAsyncLifetime
         await using var cluster = ProcessCluster.Create(2, _ => ["--extensions", _folder.FullName], id => id == 2 ? other : []);
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
+
+        // Only copies of confirmed files count, and the INSERT can start a repair before the nodes' own first comparison.
+        await cluster.Master.VerifyAsync(repair: true);
         foreach (var sql in (string[])["CREATE TABLE t (a)", "CREATE INDEX i ON t (steady(a))", "INSERT INTO t VALUES (steady())"])
         {
             (await cluster.Master.ExecAsync(sql)).Status.Should().Be(200);
