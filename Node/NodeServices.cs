@@ -87,7 +87,6 @@ internal static class NodeServices
                 GivenAddresses = location.GivenAddresses,
                 IsJoining = settings.Join.Count > 0 || settings.IsRebuilding,
                 IsReadReplica = settings.IsReadReplica,
-                Upstream = settings.Upstream,
                 InitialTokenHash = secrets.InitialToken is { } token ? BearerToken.HashOf(token) : default(ReadOnlyMemory<byte>?),
             },
             settings.Replication with

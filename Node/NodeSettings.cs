@@ -3,7 +3,6 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
-using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Settings;
 using DistDb.Node.Telemetry;
@@ -25,9 +24,6 @@ internal sealed record NodeSettings
 
     /// <summary>Whether this node is a read replica, which never votes.</summary>
     public bool IsReadReplica { get; init; }
-
-    /// <summary>The node from which this read replica gets the writes; null for the leader.</summary>
-    public NodeId? Upstream { get; init; }
 
     /// <summary>The StatefulSet whose size decides whether this node is a member; null for none.</summary>
     public StatefulSet? StatefulSet { get; init; }

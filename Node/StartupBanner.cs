@@ -123,8 +123,7 @@ internal static partial class StartupBanner
 
         // Without data, a node that joins cannot know the master yet.
         var knowsMaster = topology.ClusterId != Guid.Empty || (settings.Join.Count == 0 && !settings.IsRebuilding);
-        yield return settings.IsReadReplica
-            ? $"role        read replica{(settings.Upstream is { } upstream ? $" behind node {upstream}" : "")}, never votes"
+        yield return settings.IsReadReplica ? "role        read replica, never votes"
         : !knowsMaster ? "role        node; it votes when it has caught up"
         : topology.Master == location.Id ? "role        master"
         : $"role        node; the master is node {topology.Master}";

@@ -70,9 +70,6 @@ internal sealed record AppendEntriesAccepted(
     bool MayVote
 ) : Answer(From, To, Term, LogId)
 {
-    /// <summary>Whether the sender gets its entries from another node, so that it needs only heartbeats.</summary>
-    public bool HasUpstream { get; init; }
-
     /// <summary>Whether the sender has no room for entries, so that it needs only heartbeats; see <see cref="RaftNode.IsFull"/>.</summary>
     public bool IsFull { get; init; }
 }
@@ -116,19 +113,3 @@ internal sealed record ReadIndexResponse(NodeId From, NodeId To, Term Term, long
 
 /// <summary>The leader requests that a follower start an election immediately (thesis §3.10).</summary>
 internal sealed record TimeoutNow(NodeId From, NodeId To, Term Term) : Message(From, To, Term);
-
-/// <summary>A learner requests the committed entries after <paramref name="CommitIndex"/>. The response comes when there are any.</summary>
-internal sealed record Fetch(NodeId From, NodeId To, Term Term, LogIndex CommitIndex) : Message(From, To, Term);
-
-/// <summary>The response to <see cref="Fetch"/>.</summary>
-/// <param name="PrevLogIndex">The position before the first of <paramref name="Entries"/>.</param>
-/// <param name="PrevLogTerm">The term at that position in the sender's log.</param>
-/// <param name="Entries">Committed entries, in order, without gaps.</param>
-internal sealed record FetchResponse(
-    NodeId From,
-    NodeId To,
-    Term Term,
-    LogIndex PrevLogIndex,
-    Term PrevLogTerm,
-    IReadOnlyList<Entry> Entries
-) : Message(From, To, Term);

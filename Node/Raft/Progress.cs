@@ -39,9 +39,6 @@ internal sealed class Progress(LogIndex nextIndex)
     /// <summary>Whether the follower may vote, according to its last response.</summary>
     public bool MayVote { get; private set; }
 
-    /// <summary>Whether the follower gets its entries from another node, according to its last response.</summary>
-    public bool HasUpstream { get; set; }
-
     /// <summary>Whether the follower has no room for entries, according to its last response that accepted a message.</summary>
     public bool IsFull { get; set; }
 
@@ -104,7 +101,6 @@ internal sealed class Progress(LogIndex nextIndex)
         _inflight.Clear();
         IsProbing = true;
         ProbeSent = false;
-        HasUpstream = false;
         if (prevLogIndex <= MatchIndex)
         {
             // The follower lacks entries that it confirmed before: its disk was replaced by an empty one, and it needs all entries again.

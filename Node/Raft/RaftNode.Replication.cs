@@ -167,7 +167,6 @@ internal sealed partial class RaftNode
         var last = LastEntryFor(peer);
         while (
             !NeedsSnapshot(progress)
-            && !IsServedByUpstream(peer, progress)
             && !progress.IsFull
             && progress.NextIndex <= last
             && (progress.IsProbing ? !progress.ProbeSent : progress.InflightCount < _options.InflightMessagesMax)
@@ -185,8 +184,7 @@ internal sealed partial class RaftNode
     private bool NeedsSnapshot(Progress progress) => progress.NextIndex <= _log.BaseIndex;
 
     /// <summary>Whether the follower can use a newer commit index now.</summary>
-    private bool LacksCommit(NodeId peer, Progress progress) =>
-        !IsServedByUpstream(peer, progress) && !progress.IsProbing && !NeedsSnapshot(progress) && progress.CommitSent < CommitIndex;
+    private bool LacksCommit(Progress progress) => !progress.IsProbing && !NeedsSnapshot(progress) && progress.CommitSent < CommitIndex;
 
     private void SendAppend(NodeId peer, Progress progress, IReadOnlyList<Entry> entries, bool wantsAnswer)
     {
@@ -232,7 +230,7 @@ internal sealed partial class RaftNode
         // applied it. Learners receive the entries only now.
         foreach (var (peer, progress) in _progress)
         {
-            if (!SendEntries(peer, progress) && LacksCommit(peer, progress))
+            if (!SendEntries(peer, progress) && LacksCommit(progress))
             {
                 SendAppend(peer, progress, [], wantsAnswer: false);
             }
@@ -365,18 +363,9 @@ internal sealed partial class RaftNode
         // This message has confirmed the log only up to lastNew. Beyond that, this node may have entries of a deposed leader, which it
         // would apply if it took over the leader's higher commit index.
         CommitIndex = LogIndex.Max(CommitIndex, LogIndex.Min(m.LeaderCommit, lastNew));
-        CheckUpstream(m.LeaderCommit);
         if (m.WantsAnswer)
         {
-            // Entries from the upstream match too, as far as both nodes have committed them.
-            var match = HasUpstream ? LogIndex.Max(lastNew, LogIndex.Min(m.LeaderCommit, CommitIndex)) : lastNew;
-            _messages.Add(
-                new AppendEntriesAccepted(Id, m.From, Term, _logId, match, m.ReadRound, MayVote)
-                {
-                    HasUpstream = HasUpstream,
-                    IsFull = IsFull,
-                }
-            );
+            _messages.Add(new AppendEntriesAccepted(Id, m.From, Term, _logId, lastNew, m.ReadRound, MayVote) { IsFull = IsFull });
         }
     }
 
@@ -444,7 +433,7 @@ internal sealed partial class RaftNode
         var progress = ProgressOf(m);
         progress.Heard(m.MayVote);
         ConfirmReads(progress, m.ReadRound);
-        (progress.HasUpstream, progress.IsFull) = (m.HasUpstream, m.IsFull);
+        progress.IsFull = m.IsFull;
         if (progress.Accepted(m.MatchIndex))
         {
             AdvanceCommitIndex();
@@ -460,7 +449,7 @@ internal sealed partial class RaftNode
             return;
         }
 
-        if (!SendEntries(m.From, progress) && LacksCommit(m.From, progress))
+        if (!SendEntries(m.From, progress) && LacksCommit(progress))
         {
             SendAppend(m.From, progress, [], wantsAnswer: false);
         }

@@ -142,7 +142,6 @@ internal sealed partial class RaftNode
     {
         CheckNotBusy();
         _electionElapsed++;
-        _ticks++;
         if (Role == Role.Leader)
         {
             TickLeader();
@@ -212,12 +211,6 @@ internal sealed partial class RaftNode
             case ReadIndexResponse m:
                 _reads.Add(new(m.Context, m.Index));
                 break;
-            case Fetch m:
-                OnFetch(m);
-                break;
-            case FetchResponse m:
-                OnFetchResponse(m);
-                break;
             case TimeoutNow:
                 OnTimeoutNow();
                 break;
@@ -267,8 +260,6 @@ internal sealed partial class RaftNode
         {
             AdvanceCommitIndex();
         }
-
-        AnswerFetches();
     }
 
     /// <summary>Rules for messages with a newer term (Raft §5.1, thesis §4.2.3, §9.6). False if the message must be ignored.</summary>

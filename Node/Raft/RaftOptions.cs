@@ -17,12 +17,6 @@ internal sealed record RaftOptions
     public int ElectionTimeoutTicksMax { get; init; } = 60;
 
     /// <summary>
-    /// How long a learner does not use an upstream that has stalled. Default 500: each failed attempt delays entries by an election
-    /// timeout.
-    /// </summary>
-    public int UpstreamPauseTicks { get; init; } = 500;
-
-    /// <summary>
     /// An election uses the next term plus a random number below this. A node whose disk returned to an earlier state no longer knows in
     /// which terms it voted; with random terms, two elections hardly ever use the same one. Default 65,536.
     /// </summary>

@@ -24,9 +24,6 @@ internal sealed record ClusterSettings(IReadOnlyDictionary<NodeId, Uri> Addresse
     /// <summary>Whether this node never votes.</summary>
     public bool IsReadReplica { get; init; }
 
-    /// <inheritdoc cref="RaftNode.Upstream"/>
-    public NodeId? Upstream { get; init; }
-
     /// <summary>SHA-256 of the token for the first admin, used if the cluster has no tokens yet; null if not set.</summary>
     public ReadOnlyMemory<byte>? InitialTokenHash { get; init; }
 

@@ -307,7 +307,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _memberRequests = new(Raft, transport, _memberManager, runtime);
             Members = new(Id, folder, Timeouts, _memberRequests, Availability, runtime);
             _formation = new(options.FormationTimeout, cluster, Log, Directory, own, Raft, transport, time, logger);
-            _membership = new(cluster, Directory, own, Raft, Members, logger);
+            _membership = new(Directory, own, Raft, Members, logger);
 
             // Messages
             _router = new(
@@ -514,10 +514,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             LogIndex.Max(committed, Log.CommitIndex),
             _options.Raft,
             new Random((int)_options.Runtime.NextRandom(int.MaxValue))
-        )
-        {
-            Upstream = cluster.Upstream,
-        };
+        );
 
     /// <summary>Sends a message to a node. This node gets it on the calling thread, without encoding.</summary>
     private void Send(NodeId to, PeerMessage message)

@@ -18,9 +18,8 @@ internal enum MessageKind : byte
     ReadIndexResponse = 9,
     TimeoutNow = 10,
     InstallSnapshot = 11,
-    AppendEntriesAcceptedWithUpstream = 12,
-    Fetch = 13,
-    FetchResponse = 14,
+
+    // Never reuse 12 to 14: a read replica of 0.4 sends them if it has the option --upstream.
 
     // Messages of the replica.
     ForwardedWrite = 20,

@@ -20,15 +20,12 @@ namespace DistDb.Node.Transport;
 ///  9 ReadIndexResponse      term context index
 /// 10 TimeoutNow             term
 /// 11 InstallSnapshot        term base-index base-term read-round
-/// 12 AppendEntriesAccepted  as 6, from a node that has an upstream
-/// 13 Fetch                  term commit-index
-/// 14 FetchResponse          term prev-index prev-term count count x (term kind:byte data:bytes)
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command token-id:optional text as-of (-1 for none)
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-detached:bool predecessor
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
 /// 23 NodeReport             clock-ms trouble status:bytes free-bytes reserve-bytes is-stalled:bool applied-index
-///                           doubted:texts committed-index last-index missing-count has-unconfirmed:bool
+///                           doubted:texts committed-index last-index missing-count has-unconfirmed:bool is-copying:bool
 /// 24 SnapshotRequest        min-index database:text
 /// 25 SnapshotOffer          id:8 bytes database:text index term made-in byte-count origin:8 bytes count count x (name:text position)
 /// 26 SnapshotChunkRequest   id:8 bytes number
@@ -45,15 +42,15 @@ namespace DistDb.Node.Transport;
 /// 31 ComparisonReply        index stage:byte reports:bytes problem:optional text
 /// 32 DetailRequest          index table:optional text buckets:bytes number
 /// 33 DetailReply            number content:bytes
-/// 34 ReplayVote             index effect:8 bytes is-question:bool
+/// 34 ReplayVote             index effect:8 bytes is-question:bool database:text origin:8 bytes is-decided:bool
 /// 35 ComparisonEnd          index
-/// 36 VerificationRequest    after is-urgent:bool
+/// 36 VerificationRequest    after
 /// 37 VerificationNotice     result:bytes
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address] caller
 /// 41 MembershipRefused      number failure
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
 ///                           32 the code is Internal, and was sent as SqlError for version 0.4)
-///                           [SQLite code] [statement] [result bytes] [counters]
+///                           [SQLite code] [statement] [result bytes] [counters] [address]
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -477,7 +474,7 @@ internal static class PeerMessageCodec
                 WriteEntries(writer, m.Entries);
                 break;
             case AppendEntriesAccepted m:
-                Begin(m.HasUpstream ? MessageKind.AppendEntriesAcceptedWithUpstream : MessageKind.AppendEntriesAccepted);
+                Begin(MessageKind.AppendEntriesAccepted);
                 writer.WriteSigned(m.MatchIndex.Value);
                 writer.WriteSigned(m.ReadRound);
                 writer.WriteBool(m.MayVote);
@@ -503,16 +500,6 @@ internal static class PeerMessageCodec
             case TimeoutNow:
                 Begin(MessageKind.TimeoutNow);
                 break;
-            case Fetch m:
-                Begin(MessageKind.Fetch);
-                writer.WriteSigned(m.CommitIndex.Value);
-                break;
-            case FetchResponse m:
-                Begin(MessageKind.FetchResponse);
-                writer.WriteSigned(m.PrevLogIndex.Value);
-                writer.WriteSigned(m.PrevLogTerm.Value);
-                WriteEntries(writer, m.Entries);
-                break;
             case InstallSnapshot m:
                 Begin(MessageKind.InstallSnapshot);
                 writer.WriteSigned(m.BaseIndex.Value);
@@ -529,7 +516,7 @@ internal static class PeerMessageCodec
         var kind = (MessageKind)reader.ReadByte();
         switch (kind)
         {
-            case <= MessageKind.FetchResponse:
+            case <= MessageKind.InstallSnapshot:
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
             case MessageKind.ForwardedWrite:
@@ -664,7 +651,7 @@ internal static class PeerMessageCodec
                 new(reader.ReadSigned())
             ),
             MessageKind.AppendEntries => ReadAppendEntries(ref reader, from, to, term),
-            MessageKind.AppendEntriesAccepted or MessageKind.AppendEntriesAcceptedWithUpstream => new AppendEntriesAccepted(
+            MessageKind.AppendEntriesAccepted => new AppendEntriesAccepted(
                 from,
                 to,
                 term,
@@ -674,7 +661,6 @@ internal static class PeerMessageCodec
                 reader.ReadBool()
             )
             {
-                HasUpstream = kind == MessageKind.AppendEntriesAcceptedWithUpstream,
                 IsFull = reader.ReadBool(),
             },
             MessageKind.AppendEntriesRejected => new AppendEntriesRejected(
@@ -699,8 +685,6 @@ internal static class PeerMessageCodec
                 new(reader.ReadSigned()),
                 reader.ReadSigned()
             ),
-            MessageKind.Fetch => new Fetch(from, to, term, ReadIndex(ref reader)),
-            MessageKind.FetchResponse => ReadFetchResponse(ref reader, from, to, term),
             _ => throw new InvalidDataException($"Unknown Raft message kind {kind}."),
         };
 
@@ -712,12 +696,6 @@ internal static class PeerMessageCodec
         var readRound = reader.ReadSigned();
         var wantsAnswer = reader.ReadBool();
         return new(from, to, term, prevLogIndex, prevLogTerm, ReadEntries(ref reader, prevLogIndex), commit, readRound, wantsAnswer);
-    }
-
-    private static FetchResponse ReadFetchResponse(ref WireReader reader, NodeId from, NodeId to, Term term)
-    {
-        var prevLogIndex = ReadIndex(ref reader);
-        return new(from, to, term, prevLogIndex, new(reader.ReadSigned()), ReadEntries(ref reader, prevLogIndex));
     }
 
     private static void WriteEntries(WireWriter writer, IReadOnlyList<Entry> entries)

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
 using DistDb.Node;
-using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tools.NodeCommands;
@@ -29,12 +28,6 @@ internal sealed class JoinOptionGroup
         "Never vote: the node receives all data and serves clients, but does not affect the majority."
     );
 
-    private readonly Option<string> _upstream = SettingOption.Create(
-        "--upstream",
-        "",
-        "Id of the node from which this read replica gets the writes. Default: the leader."
-    );
-
     private readonly Option<string> _statefulSet = SettingOption.Create(
         "--stateful-set",
         "",
@@ -49,7 +42,7 @@ internal sealed class JoinOptionGroup
 
     public JoinOptionGroup() => _serviceAccount.Hidden = true;
 
-    public IEnumerable<Option> All => [_join, _readReplica, _upstream, _rebuild, _statefulSet, _serviceAccount];
+    public IEnumerable<Option> All => [_join, _readReplica, _rebuild, _statefulSet, _serviceAccount];
 
     /// <summary>Reads the URLs of nodes in the cluster to join; empty for a node of a new cluster.</summary>
     /// <exception cref="SettingsException">A URL is invalid, or missing although the node is not an initial one.</exception>
@@ -87,15 +80,6 @@ internal sealed class JoinOptionGroup
 
         return addresses;
     }
-
-    /// <summary>Reads the node from which a read replica gets the writes; null for the leader.</summary>
-    /// <exception cref="SettingsException">It is not another node's id, or this node is not a read replica.</exception>
-    public NodeId? ReadUpstream(ParseResult parsed, NodeId self) =>
-        parsed.GetValue(_upstream) is not { Length: > 0 } text ? null
-        : !IsReadReplica(parsed)
-            ? throw new SettingsException("Only read replicas can have an upstream. Add --read-replica, or remove --upstream.")
-        : LocationOptionGroup.ParseId(text) is { } id && id != self ? id
-        : throw new SettingsException($"--upstream is \"{text}\"; it must be the id of another node.");
 
     /// <summary>Reads the StatefulSet in which the node runs; null for none.</summary>
     /// <exception cref="SettingsException">The node does not run in Kubernetes, or could not find its cluster again.</exception>

@@ -50,7 +50,6 @@ internal sealed class NodeOptions
             StartsFromBackup = restore is not null,
         };
         var join = _join.ReadAddresses(parsed, location);
-        var upstream = _join.ReadUpstream(parsed, id);
         var statefulSet = _join.ReadStatefulSet(parsed, location);
         var backups = _backups.ReadBackups(parsed);
         var (logFormat, logLevel) = (_log.ReadFormat(parsed), _log.ReadLevel(parsed));
@@ -62,7 +61,6 @@ internal sealed class NodeOptions
             Location = location,
             Join = join,
             IsReadReplica = _join.IsReadReplica(parsed),
-            Upstream = upstream,
             StatefulSet = statefulSet,
             IsRebuilding = _join.IsRebuilding(parsed),
             Secrets = secrets,

@@ -181,7 +181,7 @@ internal sealed class SimulatedManager(
                 && IsAtHand(follower)
                 && IsSaidBy(met.LogId, follower)
                 && follower.MatchIndex >= core.CommitIndex
-                && (core.Upstream is null || network.IsHealthy ? random.Next(3) > 0 : random.Next(100) == 0)
+                && (!parameters.KeepsLearners || network.IsHealthy ? random.Next(3) > 0 : random.Next(100) == 0)
             )
             {
                 return next.With(member with { IsVoter = true });

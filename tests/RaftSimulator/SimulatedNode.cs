@@ -134,10 +134,7 @@ internal sealed class SimulatedNode(
             commit,
             world.Parameters.Options,
             new(world.Random.Next())
-        )
-        {
-            Upstream = world.Parameters.HasUpstreams ? new((id.Value + world.Random.Next(1, cluster.Count)) % cluster.Count) : null,
-        };
+        );
         _commitHandedOut = commit;
         world.Checker.OnStart(this);
         PlanTick(world.Random.NextInt64(SimulationParameters.TickLengthMin, SimulationParameters.TickLengthMax + 1), Life);

@@ -19,11 +19,11 @@ internal sealed class Simulation
     /// <inheritdoc cref="MembershipPolicyFrom"/>
     private const int MembershipPolicyCount = 1000;
 
-    /// <summary>From this seed up to <see cref="UpstreamsFrom"/> in every 10,000, logs sometimes have no room for entries.</summary>
+    /// <summary>From this seed up to <see cref="LearnersFrom"/> in every 10,000, logs sometimes have no room for entries.</summary>
     public const int FullLogsFrom = 7500;
 
-    /// <summary>From this seed on in every 10,000, learners fetch entries from other nodes, and followers may notice disconnects.</summary>
-    public const int UpstreamsFrom = 8000;
+    /// <summary>From this seed on in every 10,000, learners are promoted late, and followers may notice disconnects.</summary>
+    public const int LearnersFrom = 8000;
 
     /// <summary>From this seed on, nodes also write real log files. That is slower, and is not combined with a sabotage.</summary>
     public const int LogFilesFrom = 1_000_000;
@@ -63,13 +63,13 @@ internal sealed class Simulation
         {
             _parameters = _parameters.ForMembershipPolicy();
         }
-        else if (seed % 10_000 is >= FullLogsFrom and < UpstreamsFrom && sabotage == Sabotage.None)
+        else if (seed % 10_000 is >= FullLogsFrom and < LearnersFrom && sabotage == Sabotage.None)
         {
-            _parameters = (seed % 2 == 0 ? _parameters : _parameters.ForUpstreams()) with { FillsLogs = true };
+            _parameters = (seed % 2 == 0 ? _parameters : _parameters.ForLearners()) with { FillsLogs = true };
         }
-        else if (seed % 10_000 >= UpstreamsFrom)
+        else if (seed % 10_000 >= LearnersFrom)
         {
-            _parameters = _parameters.ForUpstreams() with { NoticesDisconnects = _random.Next(2) == 0 };
+            _parameters = _parameters.ForLearners() with { NoticesDisconnects = _random.Next(2) == 0 };
         }
 
         _trace = new(_clock, all);

@@ -14,8 +14,8 @@ internal sealed record SimulationParameters
     /// <summary>Whether the membership changes and logs are lost.</summary>
     public required bool ChangesMembers { get; init; }
 
-    /// <summary>Whether learners fetch entries from random nodes, also in circles, and remain learners for longer.</summary>
-    public bool HasUpstreams { get; private init; }
+    /// <summary>Whether learners are rarely promoted while there are faults.</summary>
+    public bool KeepsLearners { get; private init; }
 
     /// <summary>
     /// Whether the product's <see cref="Node.Replication.Members.MembershipPolicy"/> decides all changes of the membership. Otherwise
@@ -109,7 +109,6 @@ internal sealed record SimulationParameters
             AppendBytesMax = Pick(random, 1, 64, 400, 1 << 20),
             InflightMessagesMax = Pick(random, 1, 2, 8, 64),
             TermGapMax = 0,
-            UpstreamPauseTicks = electionMin,
         };
         var electionTime = options.ElectionTimeoutTicksMax * VirtualClock.Tick;
         var changes = random.Next(4) > 0;
@@ -146,8 +145,8 @@ internal sealed record SimulationParameters
     /// </summary>
     public SimulationParameters ForRevertingDisks() => WithFixedMembers() with { Options = Options with { TermGapMax = int.MaxValue } };
 
-    /// <summary>The same parameters with more learners, which have upstreams.</summary>
-    public SimulationParameters ForUpstreams() => this with { HasUpstreams = true, ChangesMembers = true, SpareCount = 2 };
+    /// <summary>The same parameters with more learners, which are promoted late.</summary>
+    public SimulationParameters ForLearners() => this with { KeepsLearners = true, ChangesMembers = true, SpareCount = 2 };
 
     /// <summary>The same parameters with nodes that join and leave by the product's rules.</summary>
     public SimulationParameters ForMembershipPolicy() => this with { RunsMembershipPolicy = true, ChangesMembers = true, SpareCount = 2 };

@@ -57,19 +57,11 @@ public sealed class SimulationTests
     public void Torn_writes_do_not_complete_each_other() => Simulation.Run(1_000_495).CrashCount.Should().BeGreaterThan(2);
 
     [Fact]
-    public void Raft_invariants_hold_with_upstreams_and_noticed_disconnects()
+    public void Raft_invariants_hold_with_lasting_learners_and_noticed_disconnects()
     {
         var count = TestSize.Of(small: 12, large: 100);
-        var fetchingCount = Enumerable
-            .Range(Simulation.UpstreamsFrom, count)
-            .Count(seed =>
-            {
-                using var trace = new StringWriter();
-                Simulation.Run(seed, trace: trace);
-                return trace.ToString().Contains($"takes {nameof(FetchResponse)}", StringComparison.Ordinal);
-            });
 
-        fetchingCount.Should().BeGreaterThan(count / 4);
+        RunAll(Simulation.LearnersFrom, count).CommittedCount.Should().BeGreaterThan(20 * count);
     }
 
     /// <summary>

@@ -69,8 +69,6 @@ internal sealed class Trace(VirtualClock clock, TextWriter? all)
             AppendEntriesAccepted m => $"match={m.MatchIndex} round={m.ReadRound}",
             AppendEntriesRejected m => $"prev={m.PrevLogIndex} hint={m.HintIndex}@{m.HintTerm} round={m.ReadRound}",
             InstallSnapshot m => $"base={m.BaseIndex} round={m.ReadRound}",
-            Fetch m => $"commit={m.CommitIndex}",
-            FetchResponse m => $"prev={m.PrevLogIndex}@{m.PrevLogTerm} +{m.Entries.Count}",
             ReadIndexRequest m => $"context={m.Context}",
             ReadIndexResponse m => $"context={m.Context} index={m.Index}",
             _ => "",

@@ -128,7 +128,6 @@ internal sealed class RandomCluster : SimulatedCluster
             {
                 IsJoining = true,
                 IsReadReplica = isReadReplica,
-                Upstream = isReadReplica && Random.Next(2) == 0 ? new(Random.Pick(Members).Id) : null,
             }
         );
 

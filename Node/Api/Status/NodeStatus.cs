@@ -29,9 +29,6 @@ internal sealed record NodeStatus
     /// <summary>The leader's node id; null if there is none.</summary>
     public required int? Leader { get; init; }
 
-    /// <summary>The node that currently sends this read replica its entries; null if the leader does.</summary>
-    public int? Upstream { get; init; }
-
     public required long Term { get; init; }
 
     public required long CommitIndex { get; init; }

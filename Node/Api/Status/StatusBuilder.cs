@@ -43,7 +43,6 @@ internal sealed class StatusBuilder(
             Suffrage = Suffrage(view.IsMember ? topology.Membership.Find(topology.Self) : null),
             Master = topology.Master.Value,
             Leader = topology.Leader?.Value,
-            Upstream = view.Upstream?.Value,
             Term = view.Term.Value,
             CommitIndex = view.CommitIndex.Value,
             AppliedIndex = view.AppliedIndex.Value,

@@ -11,12 +11,10 @@ namespace DistDb.Node.Replication.Consensus;
 /// <param name="IsCommitted">Whether the configuration is committed.</param>
 /// <param name="IsNew">Whether it was created while this process ran, see <see cref="StartupCommitPoint"/>.</param>
 /// <param name="Followers">At the leader, the progress of each other member; otherwise empty.</param>
-/// <param name="Upstream">The node that currently sends this one its entries instead of the leader, or null.</param>
 internal sealed record ClusterView(
     Membership Membership,
     LogIndex MembershipIndex,
     bool IsCommitted,
     bool IsNew,
-    IReadOnlyList<FollowerState> Followers,
-    NodeId? Upstream
+    IReadOnlyList<FollowerState> Followers
 );

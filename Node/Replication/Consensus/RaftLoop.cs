@@ -462,7 +462,7 @@ internal sealed class RaftLoop : IDisposable
                     _pulse.Receive(message.From);
                 }
 
-                if (((message as AppendEntries)?.Entries ?? (message as FetchResponse)?.Entries) is { Count: > 0 } entries)
+                if (message is AppendEntries { Entries: { Count: > 0 } entries })
                 {
                     _ = TryMakeRoom(entries.Count, entries.Sum(e => (long)e.Data.Length));
                 }
@@ -634,14 +634,7 @@ internal sealed class RaftLoop : IDisposable
     }
 
     private ClusterView BuildView(bool isNew) =>
-        new(
-            _core.Membership,
-            _core.MembershipIndex,
-            _core.MembershipIndex <= CommitIndex,
-            isNew,
-            [.. _core.FollowerProgress],
-            _core.HasUpstream ? _core.Upstream : null
-        );
+        new(_core.Membership, _core.MembershipIndex, _core.MembershipIndex <= CommitIndex, isNew, [.. _core.FollowerProgress]);
 
     /// <summary>
     /// Whether the newest configuration was created while this process ran. A configuration from a snapshot has no entry to check.

@@ -5,7 +5,6 @@ namespace DistDb.Node.Replication.Members;
 
 /// <summary>Follows the membership in the log, and lets one of two voters continue alone if the other is being replaced.</summary>
 internal sealed partial class MembershipWatch(
-    ClusterSettings cluster,
     MemberDirectory directory,
     OwnMembership own,
     RaftLoop raft,
@@ -45,19 +44,8 @@ internal sealed partial class MembershipWatch(
         {
             _loggedMembers = members;
             LogMembers(members);
-            if (own.IsMember && cluster.Upstream is { } upstream && view.Membership.Find(upstream) is null)
-            {
-                LogUnknownUpstream(upstream);
-            }
         }
     }
-
-    [LoggerMessage(
-        EventId = 472,
-        Level = LogLevel.Warning,
-        Message = "The upstream, node {Upstream}, is not a member of the cluster. This replica gets the writes from the leader."
-    )]
-    private partial void LogUnknownUpstream(NodeId upstream);
 
     [LoggerMessage(
         EventId = 437,

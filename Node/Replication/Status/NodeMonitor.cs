@@ -19,7 +19,6 @@ internal sealed class NodeMonitor(
         {
             Role = replica.Raft.Leadership.Role,
             Term = replica.Raft.Leadership.Term,
-            Upstream = replica.Raft.View.Upstream,
             CommitIndex = replica.Raft.CommitIndex,
             AppliedIndex = replica.Position.Applied,
             FirstLogIndex = replica.Log.BaseIndex.Next,

@@ -19,9 +19,6 @@ internal sealed record NodeView
     /// <summary>The current term.</summary>
     public required Term Term { get; init; }
 
-    /// <summary>The node that currently sends this read replica its entries instead of the leader, or null.</summary>
-    public required NodeId? Upstream { get; init; }
-
     /// <summary>The last entry that the node knows to be committed.</summary>
     public required LogIndex CommitIndex { get; init; }
 

@@ -34,7 +34,6 @@ internal sealed class TestNode
     /// <param name="initial">Initial configuration, if it does not only contain voters.</param>
     /// <param name="isVotingSuspended">Whether the log is new and must not vote yet.</param>
     /// <param name="entries">Entries on disk, if their terms are not sufficient.</param>
-    /// <param name="upstream">The node from which it fetches entries as a learner.</param>
     public TestNode(
         int voterCount = 3,
         long term = 0,
@@ -46,17 +45,13 @@ internal sealed class TestNode
         int seed = 1,
         Membership? initial = null,
         bool isVotingSuspended = false,
-        Entry[]? entries = null,
-        NodeId? upstream = null
+        Entry[]? entries = null
     )
     {
         Disk.InstallBase(new(logBase.Index), new(logBase.Term));
         Disk.Write(new HardState(new(term), votedFor), entries ?? Entries(logBase.Index + 1, log ?? []));
         initial ??= Membership.OfVoters(Enumerable.Range(0, voterCount).Select(i => new NodeId(i)));
-        Raft = new(Me, MyLog, initial, isVotingSuspended, Disk.HardState, Disk, new(commit), options ?? DefaultOptions, new(seed))
-        {
-            Upstream = upstream,
-        };
+        Raft = new(Me, MyLog, initial, isVotingSuspended, Disk.HardState, Disk, new(commit), options ?? DefaultOptions, new(seed));
     }
 
     public RaftNode Raft { get; }

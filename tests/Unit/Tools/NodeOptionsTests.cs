@@ -74,7 +74,7 @@ public sealed class NodeOptionsTests : IDisposable
     /// <summary>System tests check the effects of these options, which need other nodes, certificates or a compiled extension.</summary>
     private static readonly string[] _testedWithProcesses =
     [
-        .. "--data --port --peers --advertise --dns-server --join --rebuild --read-replica --upstream --stateful-set".Split(' '),
+        .. "--data --port --peers --advertise --dns-server --join --rebuild --read-replica --stateful-set".Split(' '),
         .. "--cert --key --ca --extensions".Split(' '),
     ];
 

@@ -66,6 +66,17 @@ public sealed class PeerMessageCodecTests
         }
     }
 
+    [Theory]
+    [InlineData(12)]
+    [InlineData(13)]
+    [InlineData(14)]
+    public void Kinds_of_chained_replicas_of_version_0_4_are_not_reused(byte kind) =>
+        FluentActions
+            .Invoking(() => PeerMessageCodec.ReadAll([kind, 2, 2], _from, _to))
+            .Should()
+            .Throw<InvalidDataException>()
+            .WithMessage($"Unknown peer message kind {kind}.");
+
     [Fact]
     public void New_messages_declare_their_protocol_version()
     {
@@ -74,10 +85,10 @@ public sealed class PeerMessageCodecTests
 
         var kinds = messages.Where(m => m.Protocol == ProtocolVersion.First).Select(m => (int)Encode([m])[0]);
 
-        kinds.Should().BeSubsetOf([.. Enumerable.Range(1, 14), .. Enumerable.Range(20, 18), 40, 41], "the first version knows only these");
+        kinds.Should().BeSubsetOf([.. Enumerable.Range(1, 11), .. Enumerable.Range(20, 18), 40, 41], "the first version knows only these");
     }
 
-    private const int Kinds = 28;
+    private const int Kinds = 26;
 
     /// <summary>Compares lists separately, because record equality compares them by reference.</summary>
     private static void AssertSame(PeerMessage actual, PeerMessage expected)
@@ -85,10 +96,6 @@ public sealed class PeerMessageCodecTests
         switch (actual, expected)
         {
             case (RaftPeerMessage { Message: AppendEntries a }, RaftPeerMessage { Message: AppendEntries e }):
-                (a with { Entries = [] }).Should().Be(e with { Entries = [] });
-                a.Entries.Select(Describe).Should().Equal(e.Entries.Select(Describe));
-                break;
-            case (RaftPeerMessage { Message: FetchResponse a }, RaftPeerMessage { Message: FetchResponse e }):
                 (a with { Entries = [] }).Should().Be(e with { Entries = [] });
                 a.Entries.Select(Describe).Should().Equal(e.Entries.Select(Describe));
                 break;
@@ -166,11 +173,7 @@ public sealed class PeerMessageCodecTests
             3 => new RaftPeerMessage(new PreVoteResponse(_from, _to, term, (ulong)random.Long(), Bool(), Index(), new(random.Long()))),
             4 => new RaftPeerMessage(Append()),
             5 => new RaftPeerMessage(
-                new AppendEntriesAccepted(_from, _to, term, (ulong)random.Long(), Index(), random.Long(), Bool())
-                {
-                    HasUpstream = Bool(),
-                    IsFull = Bool(),
-                }
+                new AppendEntriesAccepted(_from, _to, term, (ulong)random.Long(), Index(), random.Long(), Bool()) { IsFull = Bool() }
             ),
             6 => new RaftPeerMessage(
                 new AppendEntriesRejected(_from, _to, term, (ulong)random.Long(), Index(), Index(), Term(), random.Long(), Bool())
@@ -259,10 +262,6 @@ public sealed class PeerMessageCodecTests
                 Bool(),
                 Bool() ? null : new(random.Long(), random.Long(), Bool() ? null : Rows()),
                 Bool() ? null : new(FailureCode.Busy, random.Text(), 517)
-            ),
-            25 => new RaftPeerMessage(new Fetch(_from, _to, term, Index())),
-            26 => new RaftPeerMessage(
-                new FetchResponse(_from, _to, term, new(4), Term(), [new(new(5), Term(), EntryKind.Command, random.Bytes(9))])
             ),
             _ => new NodeReport(
                 random.Long(),

@@ -61,8 +61,6 @@ public sealed class CommandLineTests : IDisposable
     [InlineData("master 2 --stateful-set db", "--peers")]
     [InlineData("master 2 --port 65536", "--port")]
     [InlineData("master 2 --dns-server dns.test", "--dns-server")]
-    [InlineData("node 1 2 --upstream 0", "--read-replica")]
-    [InlineData("node 3 2 --join 127.0.0.1:1 --read-replica --upstream 3", "another node")]
     [InlineData("master 2 --verify-every 10", "--verify-every")]
     [InlineData("master 2 --backup-every 1h", "--backup-to")]
     [InlineData("master 2 --archive-every 1m", "--archive")]

@@ -401,8 +401,6 @@ public sealed class OptionTests : IDisposable
             $"{id}={node.Address.GetLeftPart(UriPartial.Authority)}",
             .. AddressOptions(node),
             "--read-replica",
-            "--upstream",
-            "2",
             "--archive-prune",
             "--continue-after-conflict",
             "--postpone-upgrade",
@@ -418,7 +416,7 @@ public sealed class OptionTests : IDisposable
         Directory.GetDirectories(Path.Combine(node.Folder, "quarantine")).Should().NotBeEmpty("its old files were put aside");
         node.Current()
             .Should()
-            .Contain("read replica behind node 2")
+            .Contain("read replica, never votes")
             .And.Contain("pruned with the backups")
             .And.Contain("ignored to entry 7");
 

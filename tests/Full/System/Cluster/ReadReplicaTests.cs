@@ -64,33 +64,6 @@ public sealed class ReadReplicaTests
         replica.Current().Should().Contain("Node 1 is a voter of its cluster").And.Contain("distdb members remove 1");
     }
 
-    [Fact]
-    public async Task Chained_replica_uses_the_leader_only_while_its_upstream_is_down()
-    {
-        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
-        var first = cluster.Add(1, Join, cluster.Master.Address.AbsoluteUri, ReadReplica);
-        var second = cluster.Add(2, Join, cluster.Master.Address.AbsoluteUri, ReadReplica, "--upstream", "1");
-        await cluster.RestartAsync(first);
-        await cluster.RestartAsync(second);
-        await using var writers = await ClusterWriters.StartAsync(cluster, "chained");
-        await WaitForUpstreamAsync("1");
-
-        first.Kill();
-        await WaitForUpstreamAsync("null");
-        await cluster.RestartAsync(first);
-        await WaitForUpstreamAsync("1");
-
-        await writers.StopAndCheckAsync();
-
-        async Task WaitForUpstreamAsync(string upstream)
-        {
-            await cluster.WaitUntilAsync($"the upstream is {upstream}", async () =>
-                (await second.StatusAsync())?.GetProperty("upstream").GetRawText() == upstream
-            );
-            await writers.WaitForProgressAsync(20);
-        }
-    }
-
     private static Task<Answer> CountAsync(ProcessNode node, string field) =>
         node.PostAsync($$"""{"command": "query", {{field}} "query": "SELECT count(*) FROM t", "timeout_ms": 1000}""");
 
