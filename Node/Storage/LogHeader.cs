@@ -42,15 +42,6 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
         new[] { ReadCopy(file, 0), ReadCopy(file, PageBytes) }.MaxBy(copy => copy?.Generation)
         ?? throw new InvalidDataException("it has no valid header");
 
-    /// <summary>The format of a file; null if it has no valid header.</summary>
-    /// <exception cref="IOException">The file cannot be read.</exception>
-    public static long? FindFormat(string path)
-    {
-        using var file = File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete);
-        Span<byte> bytes = stackalloc byte[Bytes];
-        return RandomAccess.Read(file, bytes, 0) == Bytes && IsValid(bytes) ? ReadInt64LittleEndian(bytes[16..]) : null;
-    }
-
     /// <summary>Writes the header without a sync.</summary>
     public void Write(DiskFile file)
     {
@@ -65,12 +56,10 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
         file.Write(Generation % 2 * PageBytes, bytes);
     }
 
-    private static bool IsValid(ReadOnlySpan<byte> bytes) => ReadUInt64LittleEndian(bytes[56..]) == XxHash3.HashToUInt64(bytes[..56]);
-
     private static LogHeader? ReadCopy(DiskFile file, long offset)
     {
         Span<byte> bytes = stackalloc byte[Bytes];
-        if (!file.TryRead(offset, bytes) || !IsValid(bytes))
+        if (!file.TryRead(offset, bytes) || ReadUInt64LittleEndian(bytes[56..]) != XxHash3.HashToUInt64(bytes[..56]))
         {
             return null;
         }

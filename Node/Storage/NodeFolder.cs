@@ -14,12 +14,10 @@ internal sealed class NodeFolder
     /// <summary>Creates the folder if it does not exist.</summary>
     /// <exception cref="IOException">The folder cannot be created.</exception>
     /// <exception cref="UnauthorizedAccessException">The folder cannot be created.</exception>
-    /// <exception cref="RaftStorageException">The folder is from a version before 0.3.</exception>
     public NodeFolder(string dataFolder, NodeId node)
     {
         Node = node;
         Path = PathOf(dataFolder, node);
-        OldDataFolder.Refuse(this);
         Create();
     }
 

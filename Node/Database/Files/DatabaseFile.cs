@@ -1,5 +1,4 @@
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
@@ -34,13 +33,6 @@ internal static class DatabaseFile
         using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
         return start[..file.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(signature);
     }
-
-    /// <summary>The names of the databases in a node's folder that clients write, sorted.</summary>
-    public static IEnumerable<string> FindUserDatabases(string folder) =>
-        (Directory.Exists(folder) ? Directory.GetFiles(folder, "*.db") : [])
-            .Select(path => Path.GetFileNameWithoutExtension(path))
-            .Where(name => name != DatabaseName.HistoryQuery.Value && name != DatabaseName.Cluster && !DatabaseName.IsStaging(name))
-            .Order(StringComparer.Ordinal);
 
     /// <summary>Whether a SQLite file is in WAL mode, so that its newest rows may be in another file.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>

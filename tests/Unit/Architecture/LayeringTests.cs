@@ -44,7 +44,7 @@ public sealed partial class LayeringTests
         ["Node/Commands"] = [],
 
         // From Database only the helpers for files.
-        ["Node/Storage"] = ["Node/Platform", "Node/Disk", "Node/Raft", "Node/Database", "Node/Telemetry"],
+        ["Node/Storage"] = ["Node/Platform", "Node/Disk", "Node/Raft", "Node/Telemetry"],
         ["Node/Telemetry"] = [],
         ["Node/Tls"] = ["Node/Platform"],
         ["Node/Transport"] = ["Node/Platform", "Node/Disk", "Node/Raft", "Node/Commands", "Node/Telemetry", "Node/Tls"],

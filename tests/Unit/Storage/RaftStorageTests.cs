@@ -312,12 +312,16 @@ public sealed class RaftStorageTests : IDisposable
         this.Invoking(_ => Read(1, 3)).Should().Throw<RaftStorageException>().WithMessage("*entry 2 is corrupted*");
     }
 
-    [Fact]
-    public void Newer_formats_are_rejected()
+    [Theory]
+    [InlineData(5)]
+    [InlineData(9)]
+    public void Unknown_formats_are_rejected_without_a_change(byte format)
     {
-        File.WriteAllBytes(FilePath, CloseWithFormat(9));
+        var bytes = CloseWithFormat(format);
+        File.WriteAllBytes(FilePath, bytes);
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage("*has format 9*reads formats 6 to 8*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage($"*has format {format}*reads formats 6 to 8*");
+        File.ReadAllBytes(FilePath).Should().Equal(bytes);
     }
 
     [Fact]
@@ -327,7 +331,7 @@ public sealed class RaftStorageTests : IDisposable
 
         Open().Dispose();
 
-        LogHeader.FindFormat(FilePath).Should().Be(7, "the previous version must refuse the records that this one adds");
+        StoredFormat().Should().Be(7, "the previous version must refuse the records that this one adds");
     }
 
     [Fact]
@@ -338,25 +342,7 @@ public sealed class RaftStorageTests : IDisposable
         File.Delete(FilePath);
         _storage.RestoreFile();
 
-        LogHeader.FindFormat(FilePath).Should().Be(8);
-    }
-
-    [Fact]
-    public void Folder_with_an_unreleased_format_is_refused()
-    {
-        var bytes = CloseWithFormat(3);
-        var data = Path.GetDirectoryName(FilePath)!;
-        var folder = new NodeFolder(data, new(1));
-        File.WriteAllBytes(folder.RaftLogPath, bytes);
-        foreach (var name in (string[])["main", "shop", "history_query"])
-        {
-            File.WriteAllText(folder.DatabasePath(name), "");
-        }
-
-        this.Invoking(_ => new NodeFolder(data, new(1)))
-            .Should()
-            .Throw<RaftStorageException>()
-            .WithMessage("*before 0.3*databases:*distdb import main '*main.db'*distdb import shop '*shop.db'");
+        StoredFormat().Should().Be(8);
     }
 
     [Fact]
@@ -562,5 +548,14 @@ public sealed class RaftStorageTests : IDisposable
         bytes[16] = format;
         BitConverter.GetBytes(XxHash3.HashToUInt64(bytes.AsSpan(0, 56))).CopyTo(bytes, 56);
         return bytes;
+    }
+
+    /// <summary>The format in the first copy of the header, which older versions read.</summary>
+    private long StoredFormat()
+    {
+        using var file = File.OpenHandle(FilePath, share: FileShare.ReadWrite | FileShare.Delete);
+        var bytes = new byte[sizeof(long)];
+        RandomAccess.Read(file, bytes, fileOffset: 16);
+        return BitConverter.ToInt64(bytes);
     }
 }

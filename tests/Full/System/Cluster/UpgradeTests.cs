@@ -1,7 +1,6 @@
 using System.Formats.Tar;
 using System.Globalization;
 using System.IO.Compression;
-using System.Security.Cryptography;
 using System.Text.Json;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
@@ -82,27 +81,6 @@ public sealed class UpgradeTests(ITestOutputHelper output)
         await RunAsync(cluster, $"distdb restore main --from '{Repository.Fixture(backup)}' --replace");
 
         await AssertUsableAsync(cluster.Master);
-    }
-
-    [Theory]
-    [InlineData("master 2")]
-    [InlineData("master 2 --rebuild --join http://127.0.0.1:9")]
-    [InlineData("recover 0 2 --force --yes")]
-    public async Task Folder_from_before_the_first_release_is_refused_and_can_be_imported(string command)
-    {
-        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
-        var old = Directory.CreateDirectory(Path.Combine(cluster.Folder, "it's old")).FullName;
-        await ExtractAsync(Repository.Fixture("unreleased-0.2.0.tar.gz"), old);
-        var before = Describe(old);
-
-        string[] arguments = [.. command.Split(' '), "--data", old, "--base-port", $"{FreePorts.Find(3)}"];
-        using var node = DistDbProcess.Start(cluster.Folder, new Dictionary<string, string>(), arguments);
-
-        (await node.WaitForExitAsync(TimeSpan.FromSeconds(60))).Should().Be(1);
-        node.Errors.Should().Contain("before 0.3").And.NotContain("   at ");
-        await RunAsync(cluster, node.Errors.Split('\n').Single(line => line.StartsWith("  distdb import", StringComparison.Ordinal)));
-        await AssertUsableAsync(cluster.Master);
-        Describe(old).Should().Equal(before);
     }
 
     private static IEnumerable<string> FixturesLike(string pattern) =>
@@ -186,15 +164,6 @@ public sealed class UpgradeTests(ITestOutputHelper output)
         var (exitCode, printed) = await BashCommand.RunAsync(cluster.Folder, command, ("DISTDB_URL", cluster.Master.Address.ToString()));
         exitCode.Should().Be(0, printed);
     }
-
-    /// <summary>All folders and files, with their content.</summary>
-    private static List<string> Describe(string folder) =>
-        [
-            .. Directory
-                .GetFileSystemEntries(folder, "*", SearchOption.AllDirectories)
-                .Select(path => File.Exists(path) ? $"{path} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))}" : path)
-                .Order(),
-        ];
 
     /// <summary>Returns the time of the last insert.</summary>
     private static DateTime TimeOf(string path)
