@@ -1,5 +1,6 @@
 using System.Net;
 using DistDb.Node.Raft;
+using DistDb.Node.Storage;
 
 namespace DistDb.Node;
 
@@ -43,4 +44,15 @@ internal sealed record NodeLocation(
 
     /// <summary>Whether the node is reachable only from this machine.</summary>
     public bool IsLoopback => Host == "localhost" || IPAddress.IsLoopback(IPAddress.Parse(Host));
+
+    /// <summary>Checks that a read replica has a cluster: one to join, or the one in its log.</summary>
+    /// <param name="option">The name by which the user knows <paramref name="join"/>.</param>
+    /// <exception cref="SettingsException">It has none.</exception>
+    public void CheckJoin(bool isReadReplica, IReadOnlyList<Uri> join, string option)
+    {
+        if (isReadReplica && join.Count == 0 && !NodeFolder.HasLog(DataFolder, Id))
+        {
+            throw new SettingsException($"A read replica cannot form a new cluster. Set {option} to the address of a running node.");
+        }
+    }
 }

@@ -18,4 +18,14 @@ internal sealed record NodeTuning(HttpLimits Http, ReplicationOptions Replicatio
             .Include(ReplicationOptions.Definitions, tuning => tuning.Replication, (tuning, value) => tuning with { Replication = value })
             .Include(HttpLimits.Definitions, tuning => tuning.Http, (tuning, value) => tuning with { Http = value })
             .Include(DatabaseOptions.Definitions, tuning => tuning.Database, (tuning, value) => tuning with { Database = value });
+
+    /// <summary>Checks that the settings fit together, and adds what follows from them.</summary>
+    /// <param name="extensions">The folder with SQLite extensions; null or empty for none.</param>
+    /// <exception cref="SettingsException">A value is invalid.</exception>
+    public NodeTuning Complete(string? extensions)
+    {
+        Http.Check();
+        var loaded = string.IsNullOrEmpty(extensions) ? SqliteExtensions.None : SqliteExtensions.Read(extensions);
+        return this with { Database = Database with { BusyTimeout = Replication.RequestTimeout, Extensions = loaded } };
+    }
 }

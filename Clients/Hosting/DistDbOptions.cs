@@ -95,6 +95,12 @@ public sealed class DistDbOptions
     /// <summary>How long writes wait for a transaction whose client sends nothing, not even a sign of life. Default: 5 s.</summary>
     public TimeSpan TransactionIdle { get; set; } = new TransactionLimits().Idle;
 
+    /// <summary>
+    /// The server's other limits and intervals, with the names and values of its command line, which errors also use:
+    /// <c>Settings["--request-memory"] = "268435456"</c>. They override the properties. Default: none.
+    /// </summary>
+    public IDictionary<string, string> Settings { get; set; } = new Dictionary<string, string>();
+
     /// <summary>A folder with SQLite extensions to load. All nodes need the same files. Default: none.</summary>
     public string? Extensions { get; set; }
 
@@ -138,8 +144,9 @@ public sealed class DistDbOptions
     public DateTimeOffset? RestoreAt { get; set; }
 
     /// <summary>
-    /// Whether this is a single, empty node for a test. It opens no port, and its data is deleted when it is disposed. Only the timeouts
-    /// and <see cref="Extensions"/> apply, so it never touches the application's cluster, files or backups. Default: false.
+    /// Whether this is a single, empty node for a test. It opens no port, and its data is deleted when it is disposed. Only the timeouts,
+    /// <see cref="Settings"/> and <see cref="Extensions"/> apply, so it never touches the application's cluster, files or backups.
+    /// Default: false.
     /// </summary>
     public bool Temporary { get; set; }
 
@@ -157,6 +164,7 @@ public sealed class DistDbOptions
             TransactionLifetime = TransactionLifetime,
             TransactionTimeout = TransactionTimeout,
             TransactionIdle = TransactionIdle,
+            Settings = Settings,
             Extensions = Extensions,
         };
 }

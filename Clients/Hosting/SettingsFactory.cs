@@ -1,12 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
-using DistDb.Master;
 using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Archive;
-using DistDb.Node.Backups;
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Encryption;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
@@ -51,7 +48,7 @@ internal static class SettingsFactory
             );
         }
 
-        var replication = ReadReplication(options);
+        var (http, replication, database) = ReadTuning(options);
         IList<string> nodes = OpensPort(options) ? options.Nodes : [DefaultAddress];
         if (nodes.Count > NodeLocation.NodeCountMax + 1)
         {
@@ -104,35 +101,39 @@ internal static class SettingsFactory
             );
         }
 
-        if (options.ReadReplica && options.Join.Count == 0 && !NodeFolder.HasLog(options.DataFolder, location.Id))
-        {
-            throw new ArgumentException(
-                "Join is empty. A read replica cannot form a new cluster, so it needs the address of a running node."
-            );
-        }
-
-        var keys = options.BackupKeyFile is { Length: > 0 } keyFile ? BackupKeys.Read(keyFile, options.AllowUnencrypted) : null;
-        var restore = ReadRestore(options, keys);
+        Uri[] join = [.. options.Join.Select(address => ParseAddress(address, nameof(options.Join)))];
+        location.CheckJoin(options.ReadReplica, join, nameof(options.Join));
+        var backups = new BackupSettings(
+            options.BackupTo ?? "",
+            options.BackupEvery,
+            options.BackupKeep,
+            options.BackupKeepAge,
+            options.Archive ?? "",
+            options.ArchiveEvery,
+            options.ArchivePrune,
+            options.RestoreFrom ?? "",
+            options.RestoreAt is { } time ? PointInTimeTarget.At(time) : null,
+            options.BackupKeyFile is { Length: > 0 } keyFile ? BackupKeys.Read(keyFile, options.AllowUnencrypted) : null,
+            PropertyOf
+        );
+        var restore = backups.CheckRestore();
         return new()
         {
-            Backups = ReadBackups(options, keys),
+            Backups = backups.CheckBackups(),
             Restore = restore,
             Location = location,
             OpensPort = OpensPort(options),
-            Join = [.. options.Join.Select(address => ParseAddress(address, "Join"))],
+            Join = join,
             IsReadReplica = options.ReadReplica,
             IsRebuilding = false,
             Tls = LoadTls(options, self),
             Replication = replication with
             {
-                Log = new() { Archive = ReadArchive(options, keys, location) },
+                Log = replication.Log with { Archive = backups.CheckArchive(location) },
                 StartsFromBackup = restore is not null,
             },
-            Database = new()
-            {
-                BusyTimeout = options.RequestTimeout,
-                Extensions = options.Extensions is { Length: > 0 } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None,
-            },
+            Http = http,
+            Database = database,
             Secrets = new(
                 options.ClusterSecret is { } secret
                     ? ClusterSecret.Parse(secret, "ClusterSecret")
@@ -149,7 +150,7 @@ internal static class SettingsFactory
         };
     }
 
-    private static ReplicationOptions ReadReplication(DistDbOptions options)
+    private static NodeTuning ReadTuning(DistDbOptions options)
     {
         var replication = new ReplicationOptions
         {
@@ -174,7 +175,15 @@ internal static class SettingsFactory
             setting.Check(replication, PropertyOf(setting.Option));
         }
 
-        return replication;
+        var tuning = NodeTuning.Default with { Replication = replication };
+        foreach (var (name, text) in options.Settings)
+        {
+            var setting = NodeTuning.Definitions.All.FirstOrDefault(setting => setting.Option == name)
+                ?? throw new ArgumentException($"Settings contains \"{name}\", which is not a limit or an interval, such as --max-body.");
+            tuning = setting.Apply(tuning, text);
+        }
+
+        return tuning.Complete(options.Extensions);
     }
 
     /// <summary>The property of <see cref="DistDbOptions"/> that an option of the command line has, for error messages.</summary>
@@ -183,55 +192,9 @@ internal static class SettingsFactory
         {
             "--timeout" => nameof(DistDbOptions.RequestTimeout),
             "--max-outbox" => nameof(DistDbOptions.MaxOutboxBytes),
+            "--at" => nameof(DistDbOptions.RestoreAt),
             _ => string.Concat(option.Split('-', StringSplitOptions.RemoveEmptyEntries).Select(w => char.ToUpperInvariant(w[0]) + w[1..])),
         };
-
-    private static BackupScheduleOptions? ReadBackups(DistDbOptions options, BackupKeys? keys)
-    {
-        if (options.ArchivePrune && (string.IsNullOrEmpty(options.BackupTo) || string.IsNullOrEmpty(options.Archive)))
-        {
-            throw new ArgumentException("ArchivePrune requires BackupTo and Archive.");
-        }
-
-        var kept = BackupScheduleOptions.KeptCounts.Require(nameof(options.BackupKeep), options.BackupKeep);
-        var every = BackupScheduleOptions.Intervals.Require(nameof(options.BackupEvery), options.BackupEvery);
-        return options.BackupTo is { Length: > 0 } target
-            ? new(BackupLocations.CheckFolder(nameof(options.BackupTo), target), every, kept)
-            {
-                KeptAge = options.BackupKeepAge is { } age
-                    ? BackupScheduleOptions.KeptAges.Require(nameof(options.BackupKeepAge), age)
-                    : null,
-                Keys = keys,
-                PrunesArchive = options.ArchivePrune,
-            }
-            : null;
-    }
-
-    private static LogArchiveOptions? ReadArchive(DistDbOptions options, BackupKeys? keys, NodeLocation location) =>
-        options.Archive is { Length: > 0 } target
-            ? BackupLocations.CreateArchive(
-                BackupLocations.CheckFolder(nameof(options.Archive), target),
-                LogArchiveOptions.Intervals.Require(nameof(options.ArchiveEvery), options.ArchiveEvery),
-                keys,
-                location
-            )
-            : null;
-
-    private static ClusterRestoreOptions? ReadRestore(DistDbOptions options, BackupKeys? keys)
-    {
-        if (options.RestoreAt is not null && (string.IsNullOrEmpty(options.RestoreFrom) || string.IsNullOrEmpty(options.Archive)))
-        {
-            throw new ArgumentException("RestoreAt requires RestoreFrom and Archive.");
-        }
-
-        return options.RestoreFrom is { Length: > 0 } source
-            ? new(
-                BackupLocations.CheckSource(nameof(options.RestoreFrom), source),
-                options.RestoreAt is { } time ? PointInTimeTarget.At(time) : null,
-                keys
-            )
-            : null;
-    }
 
     private static TlsMaterial LoadTls(DistDbOptions options, Uri self)
     {

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using DistDb.Master;
 using DistDb.Node;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
@@ -85,87 +84,34 @@ internal sealed class BackupOptionGroup
             _keys.AllowUnencrypted,
         ];
 
-    /// <summary>Reads the backup from which a new cluster starts; null for none. It need not exist, because the cluster may.</summary>
+    /// <summary>Parses the options. The result checks how they fit together.</summary>
     /// <exception cref="SettingsException">A value is invalid.</exception>
-    public ClusterRestoreOptions? ReadRestore(ParseResult parsed)
+    public BackupSettings Read(ParseResult parsed)
     {
-        var (from, at) = (parsed.GetValue(_restoreFrom)!, parsed.GetValue(_restoreAt)!);
-        if (at.Length > 0 && (from.Length == 0 || parsed.GetValue(_archiveFolder) is ""))
-        {
-            throw new SettingsException("--at requires --restore-from and --archive.");
-        }
-
-        return from.Length == 0
-            ? null
-            : new(
-                BackupLocations.CheckSource(_restoreFrom.Name, from),
-                at.Length == 0 ? null : PointInTimeTarget.Parse(at),
-                _keys.Read(parsed)
-            );
-    }
-
-    /// <summary>Reads the settings for scheduled backups; null for none.</summary>
-    /// <exception cref="SettingsException">A value is invalid.</exception>
-    public BackupScheduleOptions? ReadBackups(ParseResult parsed)
-    {
-        var kept = BackupScheduleOptions.KeptCounts.Require(_backupKeep.Name, parsed.GetValue(_backupKeep));
-        var prunes = parsed.GetValue(_archivePrune);
-        if (prunes && (parsed.GetValue(_backupFolder) is "" || parsed.GetValue(_archiveFolder) is ""))
-        {
-            throw new SettingsException("--archive-prune requires --backup-to and --archive.");
-        }
-
-        return
-            ReadFolder(
-                parsed,
-                _backupFolder,
-                _backupEvery,
-                "the backups",
-                BackupScheduleOptions.DefaultInterval,
-                BackupScheduleOptions.Intervals
-            )
-                is var (folder, interval)
-            ? new(folder, interval, kept)
-            {
-                PrunesArchive = prunes,
-                Keys = _keys.Read(parsed),
-                KeptAge = parsed.GetValue(_backupKeepAge) is { Length: > 0 } age
-                    ? BackupScheduleOptions.KeptAges.Read(_backupKeepAge.Name, age)
-                    : null,
-            }
-            : null;
-    }
-
-    /// <summary>Reads the settings for the log archive; null for none.</summary>
-    /// <param name="location">The node's location, where files wait for their upload.</param>
-    /// <exception cref="SettingsException">A value is invalid.</exception>
-    public LogArchiveOptions? ReadArchive(ParseResult parsed, NodeLocation location) =>
-        ReadFolder(parsed, _archiveFolder, _archiveEvery, "the archive", LogArchiveOptions.DefaultInterval, LogArchiveOptions.Intervals)
-            is var (folder, interval)
-            ? BackupLocations.CreateArchive(folder, interval, _keys.Read(parsed), location)
-            : null;
-
-    /// <summary>Reads a folder and the interval of writing to it; null if there is no folder.</summary>
-    private static (string Folder, TimeSpan Interval)? ReadFolder(
-        ParseResult parsed,
-        Option<string> folderOption,
-        Option<string> everyOption,
-        string what,
-        TimeSpan standard,
-        SettingValues<TimeSpan> intervals
-    )
-    {
-        var (folder, every) = (parsed.GetValue(folderOption)!, parsed.GetValue(everyOption)!);
-        if (folder.Length == 0)
-        {
-            return every.Length == 0
+        var (backups, archive, restore) = (TextOf(_backupFolder), TextOf(_archiveFolder), TextOf(_restoreFrom));
+        return new(
+            backups,
+            ReadInterval(_backupEvery, _backupFolder, BackupScheduleOptions.Intervals) ?? BackupScheduleOptions.DefaultInterval,
+            parsed.GetValue(_backupKeep),
+            TextOf(_backupKeepAge) is { Length: > 0 } age ? BackupScheduleOptions.KeptAges.Read(_backupKeepAge.Name, age) : null,
+            archive,
+            ReadInterval(_archiveEvery, _archiveFolder, LogArchiveOptions.Intervals) ?? LogArchiveOptions.DefaultInterval,
+            parsed.GetValue(_archivePrune),
+            restore,
+            TextOf(_restoreAt) is { Length: > 0 } at ? PointInTimeTarget.Parse(at) : null,
+            // The key's variable may be meant for the tools, and name a file that this node cannot read.
+            (backups, archive, restore)
+                is ("", "", "")
                 ? null
-                : throw new SettingsException(
-                    $"{everyOption.Name} is {every}, but the folder for {what} is missing: add {folderOption.Name}."
-                );
-        }
+                : _keys.Read(parsed),
+            NameOf: option => option
+        );
 
-        var interval = every.Length == 0 ? standard : intervals.Read(everyOption.Name, every);
-        return (BackupLocations.CheckFolder(folderOption.Name, folder), interval);
+        string TextOf(Option<string> option) => parsed.GetValue(option)!;
+
+        TimeSpan? ReadInterval(Option<string> every, Option<string> folder, SettingValues<TimeSpan> intervals) =>
+            TextOf(every) is "" ? null
+            : TextOf(folder) is "" ? throw new SettingsException($"{every.Name} is {TextOf(every)}, but {folder.Name} is missing.")
+            : intervals.Read(every.Name, TextOf(every));
     }
 }

@@ -71,13 +71,7 @@ internal sealed class JoinOptionGroup
             );
         }
 
-        if (IsReadReplica(parsed) && addresses.Count == 0 && !NodeFolder.HasLog(location.DataFolder, location.Id))
-        {
-            throw new SettingsException(
-                "A read replica cannot form a new cluster. Use --join with the address of any node of a running cluster."
-            );
-        }
-
+        location.CheckJoin(IsReadReplica(parsed), addresses, _join.Name);
         return addresses;
     }
 

@@ -43,15 +43,16 @@ internal sealed class NodeOptions
         var location = _location.Read(parsed, id, nodeCount, TlsOptionGroup.SchemeOf(tlsFiles));
         var tls = TlsOptionGroup.Load(tlsFiles, location);
         var (http, replication, database) = _tuning.Read(parsed);
-        var restore = _backups.ReadRestore(parsed);
+        var backups = _backups.Read(parsed);
+        var restore = backups.CheckRestore();
         replication = replication with
         {
-            Log = replication.Log with { Archive = _backups.ReadArchive(parsed, location) },
+            Log = replication.Log with { Archive = backups.CheckArchive(location) },
             StartsFromBackup = restore is not null,
         };
         var join = _join.ReadAddresses(parsed, location);
         var statefulSet = _join.ReadStatefulSet(parsed, location);
-        var backups = _backups.ReadBackups(parsed);
+        var schedule = backups.CheckBackups();
         var (logFormat, logLevel) = (_log.ReadFormat(parsed), _log.ReadLevel(parsed));
 
         // Must be last, because it creates the cluster secret's file.
@@ -68,7 +69,7 @@ internal sealed class NodeOptions
             Http = http,
             Replication = replication,
             Database = database,
-            Backups = backups,
+            Backups = schedule,
             Restore = restore,
             LogFormat = logFormat,
             LogLevel = logLevel,

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
 using DistDb.Node;
-using DistDb.Node.Database;
 using DistDb.Node.Settings;
 
 namespace DistDb.Tools.NodeCommands;
@@ -35,24 +34,13 @@ internal sealed class TuningOptionGroup
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public NodeTuning Read(ParseResult parsed)
     {
-        var (http, replication, database) = _options.Aggregate(NodeTuning.Default, (tuning, one) =>
-            one.Setting.Apply(tuning, one.TextOf(parsed))
-        );
-        http.Check();
-        var extensions = parsed.GetValue(_extensions) is { Length: > 0 } folder ? SqliteExtensions.Read(folder) : SqliteExtensions.None;
-        var runtime = parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file ? new(new OffsetTimeProvider(file)) : replication.Runtime;
-        return new(
-            http,
-            replication with
-            {
-                Runtime = runtime,
-            },
-            database with
-            {
-                BusyTimeout = replication.RequestTimeout,
-                Extensions = extensions,
-            }
-        );
+        var tuning = _options.Aggregate(NodeTuning.Default, (tuning, one) => one.Setting.Apply(tuning, one.TextOf(parsed)));
+        if (parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file)
+        {
+            tuning = tuning with { Replication = tuning.Replication with { Runtime = new(new OffsetTimeProvider(file)) } };
+        }
+
+        return tuning.Complete(parsed.GetValue(_extensions));
     }
 
     private static TuningOption Create(Setting<NodeTuning> setting)

@@ -121,8 +121,8 @@ public sealed class EmbeddedBackupTests : IDisposable
         Check(new() { BackupTo = "s3://" }, "BackupTo is \"s3://\"; use a folder*");
         Check(new() { BackupKeep = 0 }, "BackupKeep is 0*");
         Check(new() { BackupEvery = TimeSpan.Zero }, "BackupEvery is 0 s; it must be from 1 s to 365 d.");
-        Check(new() { ArchivePrune = true }, "ArchivePrune requires*");
-        Check(new() { RestoreAt = DateTimeOffset.UnixEpoch }, "RestoreAt requires*");
+        Check(new() { ArchivePrune = true }, "ArchivePrune requires BackupTo and Archive.");
+        Check(new() { RestoreAt = DateTimeOffset.UnixEpoch }, "RestoreAt requires RestoreFrom and Archive.");
         Check(new() { BackupKeyFile = _folder.PathOf("missing") }, "The backup key cannot be read*");
 
         void Check(DistDbOptions options, string message)

@@ -98,6 +98,22 @@ public sealed class EmbeddedNodeTests : IDisposable
     }
 
     [Fact]
+    public void Limits_without_a_property_are_set_by_their_options()
+    {
+        var settings = Create("--request-memory", "268435456");
+        settings.Http.RequestMemoryBytes.Should().Be(268_435_456);
+        Create("--timeout", "7s").Database.BusyTimeout.Should().Be(TimeSpan.FromSeconds(7));
+        Create("--log-tail-bytes", "3000000").Replication.Log.TailBytesMax.Should().Be(3_000_000);
+
+        this.Invoking(_ => Create("--request-memory", "20000000")).Should().Throw<ArgumentException>().WithMessage("*twice --max-body*");
+        this.Invoking(_ => Create("--timeout", "7")).Should().Throw<ArgumentException>().WithMessage("--timeout is \"7\"*");
+        this.Invoking(_ => Create("--port", "1")).Should().Throw<ArgumentException>().WithMessage("Settings contains \"--port\"*");
+
+        NodeSettings Create(string option, string value) =>
+            SettingsFactory.Create(new() { DataFolder = _folder.FullName, Settings = { [option] = value } });
+    }
+
+    [Fact]
     public async Task The_cluster_secret_creates_the_first_token_of_a_node_that_other_machines_can_reach()
     {
         // The node is configured for all addresses, but its socket is bound to loopback.
