@@ -3,11 +3,19 @@
 # three nodes, and with a node inside the application.
 set -euo pipefail
 . "$(dirname "$0")/../../Support/free-port.sh"
+. "$(dirname "$0")/../../Support/need.sh"
 root=$(cd "$(dirname "$0")/../../.." && pwd)
+need unzip=unzip
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 "$root/packaging/build.sh" --output "$work/packages" nuget
+
+# The packages use each other's internals, so they must accept no other version of each other.
+own=$(dotnet msbuild "$root/DistDb.csproj" -getProperty:Version)
+dependencies=$(for package in "$work"/packages/*.nupkg; do unzip -p "$package" '*.nuspec'; done | grep '<dependency id="DistDb')
+if grep -vF "version=\"[$own]\"" <<<"$dependencies"; then echo "These dependencies must have the exact version $own." >&2; exit 1; fi
+
 version=$(sed -nE 's/.*EntityFrameworkCore.Sqlite.Core" Version="\[([0-9.]+).*/\1/p' "$root/Directory.Packages.props")
 
 # A separate cache, because the user's may contain an older build with the same version.
