@@ -7,6 +7,8 @@ using DistDb.Tests.System.Data;
 using DistDb.Tests.System.Sqlite;
 using Xunit.Runner.InProc.SystemConsole;
 
+[assembly: TestCollectionOrderer(typeof(DistDb.Tests.Support.LongestFirst))]
+
 namespace DistDb.Tests;
 
 /// <summary>

@@ -236,10 +236,11 @@ internal sealed class EventLoop
     }
 
     /// <summary>A real thread that runs events when it has the turn.</summary>
-    [SuppressMessage("Design", "CA1001", Justification = "The semaphore has no handle.")]
+    [SuppressMessage("Design", "CA1001", Justification = "The event has no handle.")]
     internal sealed class Carrier
     {
-        private readonly SemaphoreSlim _turn = new(0);
+        // Without spinning, which took a tenth of the processor time of the scenarios: the turn rarely returns soon enough.
+        private readonly ManualResetEventSlim _turn = new(initialState: false, spinCount: 0);
         private Event? _next;
 
         public Carrier(EventLoop loop)
@@ -258,12 +259,13 @@ internal sealed class EventLoop
         public void Continue(Event? next)
         {
             (_next, Loop._running) = (next, null);
-            _turn.Release();
+            _turn.Set();
         }
 
         public Event? AwaitTurn()
         {
             _turn.Wait();
+            _turn.Reset();
             Loop._running = Thread.CurrentThread;
             return _next;
         }

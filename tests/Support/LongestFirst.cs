@@ -8,7 +8,27 @@ namespace DistDb.Tests.Support;
 /// <summary>Runs the longest tests first, because at the end there would be no others to run in parallel.</summary>
 public sealed class LongestFirst : ITestCollectionOrderer
 {
-    private static readonly string[] _first = ["RandomSchemaTests", "SabotageTests", "SoakTests", "ApiTests", ".System.", ".Integration."];
+    private static readonly string[] _first =
+    [
+        // In tests/Full.
+        "RandomSchemaTests",
+        "SabotageTests",
+        "SoakTests",
+        "ApiTests",
+        ".System.",
+        ".Integration.",
+        // In "dotnet test".
+        "MissionClusters",
+        ".Simulator.",
+        "HealingTests",
+        "ConnectionOracleTests",
+        "CatchUpTests",
+        "DiskFaultTests",
+        "VerificationTests",
+        ".RaftSimulator.",
+        ".Scenarios.",
+        ".Unit.Database.",
+    ];
 
     public IReadOnlyCollection<T> OrderTestCollections<T>(IReadOnlyCollection<T> testCollections)
         where T : ITestCollection => [.. testCollections.OrderBy(collection => Place(collection.TestCollectionDisplayName))];
