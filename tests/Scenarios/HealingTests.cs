@@ -237,6 +237,7 @@ public sealed class HealingTests
     }
 
     [Scenario]
+    [Trait("Suite", "search")]
     public async Task A_node_catches_up_after_a_power_failure_at_any_sync_of_a_snapshot()
     {
         await using var cluster = await StartAsync();

@@ -11,6 +11,7 @@ namespace DistDb.Tests.Simulator;
 public sealed class RepetitionTests
 {
     [Fact]
+    [Trait("Suite", "search")]
     public async Task A_seed_repeats_its_run_exactly()
     {
         var first = await SimulationTests.RunAsync(new(TestSize.Seed) { IsDetailed = true });

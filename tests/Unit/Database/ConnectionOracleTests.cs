@@ -41,6 +41,7 @@ public sealed class ConnectionOracleTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Suite", "search")]
     public void Content_depends_only_on_the_log(int seed)
     {
         _sql = new(_random = new(seed));

@@ -199,6 +199,7 @@ public sealed class ImportedFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "search")]
     public void Damaged_database_files_are_rejected()
     {
         Make(

@@ -190,6 +190,7 @@ public sealed class VirtualTableStateTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Suite", "search")]
     public void Random_writes_and_rollbacks_leave_equal_replicas(int seed)
     {
         var random = new Random(seed);

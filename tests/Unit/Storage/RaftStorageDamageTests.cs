@@ -76,6 +76,7 @@ public sealed class RaftStorageDamageTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "search")]
     public void Flipped_bits_never_return_wrong_data()
     {
         var random = new Random(12);

@@ -15,6 +15,7 @@ namespace DistDb.Tests.Unit.Api.Structured;
 /// <summary>
 /// SQL injection: whatever names and values contain, each command is a single statement with exactly the requested effect.
 /// </summary>
+[Trait("Suite", "search")]
 public sealed class InjectionTests : IDisposable
 {
     private static readonly string[] _pieces =
