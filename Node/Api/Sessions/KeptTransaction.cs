@@ -19,19 +19,8 @@ internal sealed class KeptTransaction(Transaction transaction)
     /// <summary>Whether a request uses it, which may take hours.</summary>
     public bool IsInUse => Gate.CurrentCount == 0;
 
-    /// <summary>The log index of its commit; null if it was not committed.</summary>
-    public long? CommittedIndex { get; set; }
-
     /// <summary>The counters after its last statement.</summary>
     public SessionCounters Counters { get; set; } = SessionCounters.Unknown;
-
-    public bool IsRolledBack { get; set; }
-
-    /// <summary>Its state for clients, unless the outcome of its commit is unknown.</summary>
-    public string State =>
-        CommittedIndex is not null ? "committed"
-        : IsRolledBack ? "rolled_back"
-        : "open";
 
     public long UsedAtMs { get; set; } = Environment.TickCount64;
 }

@@ -6,6 +6,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
+using static DistDb.Node.Replication.Transactions.TransactionStage;
 
 namespace DistDb.Node.Api.Sessions;
 
@@ -125,18 +126,23 @@ internal sealed class TransactionService(
         try
         {
             List<StatementResult> results = [];
-            var failed = FindRefusal(kept, steps);
-            if (failed is null && !steps.IsKeepAlive && kept is { IsRolledBack: false, CommittedIndex: null })
+            var transaction = kept.Transaction;
+            var failed = FindRefusal(transaction, steps);
+            if (failed is null && steps.IsKeepAlive)
             {
-                (kept.Counters, kept.Transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
+                transaction.KeepAlive();
+            }
+            else if (failed is null)
+            {
+                (kept.Counters, transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
                 failed = await ExecuteAsync(kept, steps, results, memory, cancellation) ?? await EndAsync(kept, steps, access);
             }
 
             return failed is null
-                ? new(kept.State)
+                ? new(StateOf(transaction))
                 {
                     Results = results,
-                    Index = kept.CommittedIndex ?? position.AcknowledgedOf(kept.Transaction.Options.Database).Value,
+                    Index = ((transaction.Stage as Committed)?.Index ?? position.AcknowledgedOf(transaction.Options.Database)).Value,
                     Counters = steps.Counters is null ? null : kept.Counters,
                 }
                 : failed with
@@ -151,33 +157,32 @@ internal sealed class TransactionService(
         }
     }
 
-    /// <summary>Checks that the transaction has not ended, unless the steps only repeat its end. Also notes a sign of life.</summary>
-    private static TransactionOutcome? FindRefusal(KeptTransaction kept, TransactionSteps steps)
+    /// <summary>The name of a transaction's stage for clients. Requests take turns, so none of them finds it committing.</summary>
+    private static string StateOf(Transaction transaction) =>
+        transaction.Stage switch
+        {
+            Open => "open",
+            Committed => "committed",
+            RolledBack => "rolled_back",
+            _ => "unknown",
+        };
+
+    /// <summary>Checks that the transaction has not ended, unless the steps only repeat its end.</summary>
+    private static TransactionOutcome? FindRefusal(Transaction transaction, TransactionSteps steps)
     {
-        var transaction = kept.Transaction;
-        if (kept.CommittedIndex is { } index && steps is not { EndsWithCommit: true, Statements.Count: 0 })
+        var refusal = (transaction.Stage, steps) switch
         {
-            return new(
-                kept.State,
-                new(FailureCode.NoSuchTransaction, $"The transaction was already committed in entry {index}. Nothing was done.")
-            );
-        }
+            (Committed, { EndsWithCommit: true, Statements: [] }) or (RolledBack, { EndsWithRollback: true, Statements: [] }) => null,
+            (Committed(var index), _) => new(
+                FailureCode.NoSuchTransaction,
+                $"The transaction was already committed in entry {index.Value}. Nothing was done."
+            ),
+            (RolledBack(null), _) => new(FailureCode.NoSuchTransaction, "The transaction was rolled back. Nothing was done."),
 
-        if (kept.IsRolledBack && !steps.EndsWithRollback)
-        {
-            return new(
-                kept.State,
-                transaction.Loss ?? new(FailureCode.NoSuchTransaction, "The transaction was rolled back. Nothing was done.")
-            );
-        }
-
-        if (!steps.IsKeepAlive)
-        {
-            return null;
-        }
-
-        transaction.KeepAlive();
-        return transaction.Loss is { } loss ? new(loss.Code == FailureCode.OutcomeUnknown ? "unknown" : "rolled_back", loss) : null;
+            // Also for a rollback, which cannot undo a commit with an unknown outcome.
+            _ => transaction.Loss,
+        };
+        return refusal is null ? null : new(StateOf(transaction), refusal);
     }
 
     private static bool IsWorthRepeating(Failure failure) =>
@@ -224,8 +229,7 @@ internal sealed class TransactionService(
                     transaction.Dispose();
                 }
 
-                kept.IsRolledBack = transaction.IsOver;
-                return new(kept.State, failure with { StatementIndex = results.Count })
+                return new(StateOf(transaction), failure with { StatementIndex = results.Count })
                 {
                     Counters = steps.Counters is null ? null : kept.Counters,
                 };
@@ -245,10 +249,9 @@ internal sealed class TransactionService(
         if (steps.EndsWithRollback)
         {
             transaction.Dispose();
-            kept.IsRolledBack = true;
         }
 
-        if (!steps.EndsWithCommit)
+        if (!steps.EndsWithCommit || transaction.Stage is Committed)
         {
             return null;
         }
@@ -260,13 +263,10 @@ internal sealed class TransactionService(
         var result = await transaction.CommitAsync(steps.Id, limit, CancellationToken.None);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
-            kept.IsRolledBack = transaction.IsOver && failure.Code != FailureCode.OutcomeUnknown;
-            return new(transaction.IsOver && !kept.IsRolledBack ? "unknown" : kept.State, failure);
+            return new(StateOf(transaction), failure);
         }
 
-        var done = (WriteResult.Done)result;
-        kept.CommittedIndex = done.Index.Value;
-        if (transaction.Options.MayRenumberRows && StatementResult.CountersAfter(done.Results) is { } final)
+        if (transaction.Options.MayRenumberRows && StatementResult.CountersAfter(((WriteResult.Done)result).Results) is { } final)
         {
             // Its rows may have got other ids than at first.
             kept.Counters = kept.Counters with { LastInsertRowid = final.LastInsertRowid };

@@ -10,13 +10,34 @@ using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
+using static DistDb.Node.Replication.Transactions.TransactionStage;
 
 namespace DistDb.Node.Replication.Transactions;
 
+/// <summary>How far a <see cref="Transaction"/> has come. The last three stages are final.</summary>
+internal abstract record TransactionStage
+{
+    /// <summary>It accepts statements.</summary>
+    public sealed record Open : TransactionStage;
+
+    /// <summary>Its commit may succeed, so only the result of that commit changes the stage.</summary>
+    public sealed record Committing : TransactionStage;
+
+    /// <param name="Index">The entry with its writes; without writes, one that includes all that it has read.</param>
+    public sealed record Committed(LogIndex Index) : TransactionStage;
+
+    /// <param name="Reason">Null if its client has rolled it back.</param>
+    public sealed record RolledBack(Failure? Reason) : TransactionStage;
+
+    /// <summary>Its commit has no result. It may have taken effect, or still do so.</summary>
+    public sealed record Unknown(Failure Reason) : TransactionStage;
+}
+
 /// <summary>
 /// An interactive transaction, on the client's node. It reads from a snapshot on this node until its first write. After that it runs on the
-/// leader (<see cref="LeaderTransactions"/>), and this class forwards the statements. Not thread safe, except for <see cref="Lose"/>,
-/// <see cref="TryLose"/>, <see cref="Dispose"/>, <see cref="Describe"/> and <see cref="FindTimeout"/>.
+/// leader (<see cref="LeaderTransactions"/>), and this class forwards the statements. Only <see cref="Move"/> changes its stage. Not thread
+/// safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/> and
+/// <see cref="FindTimeout"/>.
 /// </summary>
 internal sealed class Transaction : IDisposable
 {
@@ -32,7 +53,11 @@ internal sealed class Transaction : IDisposable
     private readonly TransactionOptions _options;
     private readonly Guid _id;
 
-    // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes. Also the lock for itself.
+    // Guards changes of the stage, and the memory with what it counts.
+    private readonly Lock _lock = new();
+    private volatile TransactionStage _stage = new Open();
+
+    // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes.
     private readonly MemoryReservation _memory;
 
     // Only those of a read-only transaction. The leader has those of the others.
@@ -52,11 +77,8 @@ internal sealed class Transaction : IDisposable
     private long? _asOf;
     private int _number;
     private TimeSpan _leaderTime;
-    private int _isEnded;
-    private volatile Failure? _loss;
 
-    // What operators see. The lock orders a cancellation and the start of the commit.
-    private readonly Lock _commitLock = new();
+    // What operators see.
     private readonly long _begunAt;
     private volatile Progress _progress;
 
@@ -68,7 +90,7 @@ internal sealed class Transaction : IDisposable
         _asOf = options.AsOf;
         _memory = owner.Limits.Memory.Open(options.Token?.Share);
         _begunAt = owner.Time.GetTimestamp();
-        _progress = new("BEGIN", ActivityItem.Idle, _begunAt, TimeSpan.Zero);
+        _progress = new("BEGIN", IsRunning: false, _begunAt, TimeSpan.Zero);
     }
 
     /// <summary>Identifies it in the cluster.</summary>
@@ -86,11 +108,14 @@ internal sealed class Transaction : IDisposable
     /// <summary>How long other clients wait for it.</summary>
     public TimeSpan Duration => _options.Duration ?? _owner.Limits.Timeout;
 
-    /// <summary>Why the transaction ended without the client's request; null if it did not.</summary>
-    public Failure? Loss => _loss;
+    /// <inheritdoc cref="TransactionStage"/>
+    public TransactionStage Stage => _stage;
+
+    /// <summary>The error with which the transaction has ended; null if it is open, or has ended as its client wanted.</summary>
+    public Failure? Loss => (_stage as RolledBack)?.Reason ?? (_stage as Unknown)?.Reason;
 
     /// <summary>Whether the transaction has ended.</summary>
-    public bool IsOver => Volatile.Read(ref _isEnded) != 0;
+    public bool IsOver => _stage is not (Open or Committing);
 
     /// <summary>Whether it has a snapshot on this node.</summary>
     internal bool IsReading => _reading is not null;
@@ -124,20 +149,20 @@ internal sealed class Transaction : IDisposable
                 return null;
             }
 
-            Enter(ActivityItem.Running, "BEGIN");
+            Enter(isRunning: true, "BEGIN");
             var outcome = await SendAsync(null, deadline, cancellationToken);
-            Enter(ActivityItem.Idle, "BEGIN");
+            Enter(isRunning: false, "BEGIN");
             return outcome.Failure;
         }
 
         if (_options.IsStrong || _options.MinIndex > _host.AppliedOf(_options.Database))
         {
-            Enter(ActivityItem.Running, "BEGIN");
+            Enter(isRunning: true, "BEGIN");
             var consistency = new ReadConsistency(_options.IsStrong, _options.MinIndex);
             var behind = await EndIfThrownAsync(
                 _host.Barrier.WaitAsync(_options.Database, consistency, deadline, cancellationToken).AsTask()
             );
-            Enter(ActivityItem.Idle, "BEGIN");
+            Enter(isRunning: false, "BEGIN");
             if (behind is not null)
             {
                 return Lose(behind);
@@ -177,13 +202,13 @@ internal sealed class Transaction : IDisposable
     {
         if (IsOver || Authorize() is not null)
         {
-            return new(null, _loss ?? new(FailureCode.NoSuchTransaction, "The transaction has ended."), IsOver: true);
+            return new(null, Loss ?? Ended, IsOver: true);
         }
 
         var shown = ActivityItem.Shorten(statement.Sql);
-        var started = Enter(ActivityItem.Running, shown);
+        var started = Enter(isRunning: true, shown);
         var outcome = await EndIfThrownAsync(ExecuteAsync(statement, limit, memory, cancellationToken));
-        var time = _owner.Time.GetElapsedTime(started, Enter(ActivityItem.Idle, IsOver ? "" : shown));
+        var time = _owner.Time.GetElapsedTime(started, Enter(isRunning: false, IsOver ? "" : shown));
         _database ??= outcome.Failure is null ? _host.Authority.IdOf(_options.Database) : null;
         if (_database is { } database)
         {
@@ -200,7 +225,7 @@ internal sealed class Transaction : IDisposable
     /// <summary>Restarts the time after which it is rolled back as idle, here and at the leader. Not during a statement.</summary>
     public void KeepAlive()
     {
-        Enter(ActivityItem.Idle, _progress.Sql);
+        Enter(isRunning: false, _progress.Sql);
         if (_leader is var (leader, term))
         {
             _leaderCalls.Tell(leader, new(term, _id, 0, 0, null, null) { IsKeepAlive = true });
@@ -214,7 +239,11 @@ internal sealed class Transaction : IDisposable
     /// <param name="self">This node.</param>
     public ActivityItem Describe(NodeId self)
     {
-        var (sql, state, _, _) = _progress;
+        var (sql, isRunning, _, _) = _progress;
+        var state =
+            _stage is Committing ? ActivityItem.Committing
+            : isRunning ? ActivityItem.Running
+            : ActivityItem.Idle;
         return new(
             ActivityIdOn(self),
             "transaction",
@@ -237,28 +266,16 @@ internal sealed class Transaction : IDisposable
         };
     }
 
-    /// <summary>Rolls it back for an operator. False if its commit has begun.</summary>
-    public bool TryCancel() => TryLose(ActivityItem.Cancellation("transaction"))?.Code == FailureCode.Cancelled;
-
-    /// <summary>Like <see cref="Lose"/>; but returns null and does nothing if its commit has begun, because that may succeed.</summary>
-    internal Failure? TryLose(Failure reason)
-    {
-        lock (_commitLock)
-        {
-            return _progress.State == ActivityItem.Committing ? null : Lose(reason);
-        }
-    }
-
     /// <inheritdoc cref="TransactionLimits.FindTimeout"/>
     internal Failure? FindTimeout(Func<bool> isInTheWay)
     {
         var (progress, now) = (_progress, _owner.Time.GetTimestamp());
-        var isIdle = progress.State == ActivityItem.Idle && _owner.Time.GetElapsedTime(progress.Since, now) > _owner.Limits.Idle;
+        var isIdle = !progress.IsRunning && _owner.Time.GetElapsedTime(progress.Since, now) > _owner.Limits.Idle;
         return IsCounting(progress) ? _owner.Limits.FindTimeout(isIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
     }
 
     /// <summary>The error for a transaction whose token or database has ended.</summary>
-    internal static Failure RolledBack(Failure refusal) => refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." };
+    internal static Failure Refused(Failure refusal) => refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." };
 
     /// <summary>
     /// Rolls the transaction back if its client disconnects during some work. It would otherwise count as running, and no limit ends that.
@@ -283,20 +300,20 @@ internal sealed class Transaction : IDisposable
     private Failure? Authorize()
     {
         _database ??= _host.Authority.IdOf(_options.Database);
-        return _host.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(RolledBack(refusal)) : null;
+        return _host.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(Refused(refusal)) : null;
     }
 
     /// <summary>Whether the current time counts towards its age. Statements on the leader, and long ones, have their own limits.</summary>
-    private bool IsCounting(Progress progress) => progress.State == ActivityItem.Idle || (IsReading && !_options.MayTakeLong);
+    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !_options.MayTakeLong);
 
     private TimeSpan AgeAt(Progress progress, long now) =>
         progress.Age + (IsCounting(progress) ? _owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
 
     /// <summary>Changes what operators see, and returns the timestamp.</summary>
-    private long Enter(string state, string sql)
+    private long Enter(bool isRunning, string sql)
     {
         var now = _owner.Time.GetTimestamp();
-        _progress = new(sql, state, now, AgeAt(_progress, now));
+        _progress = new(sql, isRunning, now, AgeAt(_progress, now));
         return now;
     }
 
@@ -341,7 +358,7 @@ internal sealed class Transaction : IDisposable
 
     private string? ApplySavepoint(TransactionControl control)
     {
-        lock (_memory)
+        lock (_lock)
         {
             return IsOver ? null : _savepoints.Apply(control, out _);
         }
@@ -364,7 +381,7 @@ internal sealed class Transaction : IDisposable
             : new ReadOutcome.Failed(Lost());
         switch (outcome)
         {
-            case ReadOutcome.Failed when _loss is { } loss:
+            case ReadOutcome.Failed when Loss is { } loss:
                 return new(null, loss, IsOver: true);
             case ReadOutcome.RowsRead { Rows: var rows }:
                 return Remember(statement, new(new(0, 0, rows) { ScannedRows = outcome.ScannedRows }, null));
@@ -404,7 +421,7 @@ internal sealed class Transaction : IDisposable
             return new ReadOutcome.Failed(refusal);
         }
 
-        Enter(ActivityItem.Idle, _progress.Sql);
+        Enter(isRunning: false, _progress.Sql);
         var deadline = _owner.Time.DeadlineAfter(limit);
         if (_leader is not null && !IsOver)
         {
@@ -433,22 +450,83 @@ internal sealed class Transaction : IDisposable
     /// key.</returns>
     public async Task<WriteResult> CommitAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
-        lock (_commitLock)
+        if (!Move(new Open(), new Committing()))
         {
-            Enter(ActivityItem.Committing, "COMMIT");
+            return new WriteResult.NotDone(Loss ?? Ended);
         }
 
-        if (IsOver)
+        Enter(isRunning: true, "COMMIT");
+        WriteResult result = new WriteResult.NotDone(Unanswered);
+        try
         {
-            return new WriteResult.NotDone(_loss ?? new(FailureCode.NoSuchTransaction, "The transaction has ended."));
+            return result = _leader is null
+                ? new WriteResult.Done(_host.AppliedOf(_options.Database), [])
+                : await ReplicateAsync(key, limit, cancellationToken);
+        }
+        finally
+        {
+            Enter(isRunning: false, "COMMIT");
+            Move(
+                new Committing(),
+                result switch
+                {
+                    WriteResult.NotDone { Failure.Code: FailureCode.Constraint } => new Open(),
+                    WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } doubt } => new Unknown(doubt),
+                    WriteResult.NotDone { Failure: var failure } => new RolledBack(failure),
+                    _ => new Committed(((WriteResult.Done)result).Index),
+                }
+            );
+        }
+    }
+
+    /// <summary>Rolls the transaction back if it is still open.</summary>
+    public void Dispose() => TryRollBack(reason: null);
+
+    /// <summary>Rolls the transaction back. False if it has ended, or if its commit has begun, because that may succeed.</summary>
+    /// <param name="reason">The error for the client's next request; null if the client wants the rollback.</param>
+    public bool TryRollBack(Failure? reason) => Move(new Open(), new RolledBack(reason));
+
+    /// <summary>Rolls the transaction back during a request. Returns the error for the client, which is the first reason.</summary>
+    private Failure Lose(Failure reason) => TryRollBack(reason) ? reason : Loss ?? reason;
+
+    /// <summary>Changes the stage, and releases all that the transaction has kept if the new one is final.</summary>
+    /// <returns>False if the transaction is no longer open, because another thread or an earlier request came first.</returns>
+    private bool Move(TransactionStage from, TransactionStage to)
+    {
+        Invariant.Check((from, to) is (Open, Committing or RolledBack) or (Committing, not Committing), "a transaction skips no stage");
+        lock (_lock)
+        {
+            if (_stage != from)
+            {
+                Invariant.Check(from is Open, "only the result of a commit ends it");
+                return false;
+            }
+
+            _stage = to;
+            if (!IsOver)
+            {
+                return true;
+            }
+
+            // The list of reads is replaced, because a message may still refer to it.
+            (_reads, _savepoints, _progress) = ([], new(), _progress with { Sql = "" });
+            _memory.Dispose();
         }
 
-        if (_leader is null)
+        EndSnapshot();
+        if (to is not Committed && _leader is { } leader)
         {
-            Dispose();
-            return new WriteResult.Done(_host.AppliedOf(_options.Database), []);
+            // This frees the turn at once. It cannot undo a commit that the leader has already proposed.
+            _leaderCalls.Abandon(leader.Leader, new(leader.Term, _id, int.MaxValue, 0, null, null));
         }
 
+        _owner.Forget(this);
+        return true;
+    }
+
+    /// <summary>Sends the commit as a write, to which the leader adds the statements.</summary>
+    private async Task<WriteResult> ReplicateAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
+    {
         var commit = new WriteCommand
         {
             Database = _options.Database,
@@ -461,70 +539,19 @@ internal sealed class Transaction : IDisposable
         // The leader compares the results, executes the statements again, and also records their changes.
         limit += _options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
         var result = await _host.CommitAsync(commit, limit, cancellationToken);
-        switch (result)
-        {
-            case WriteResult.NotDone { Failure.Code: FailureCode.Constraint }:
-                Enter(ActivityItem.Idle, "COMMIT");
-                break;
-            case WriteResult.NotDone { Failure: { Code: FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum } failure }:
-                // Their advice is meant for a write that can be sent again.
-                const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
-                return new WriteResult.NotDone(Lose(failure with { Detail = $"{failure.Detail} {Advice}" }));
-            case WriteResult.NotDone { Failure: var failure }:
-                Lose(failure);
-                break;
-            default:
-                Interlocked.Exchange(ref _isEnded, 1);
-                Release();
-                break;
-        }
 
-        return result;
-    }
-
-    /// <summary>Rolls the transaction back if it is still open.</summary>
-    public void Dispose()
-    {
-        if (Interlocked.Exchange(ref _isEnded, 1) != 0)
-        {
-            return;
-        }
-
-        EndSnapshot();
-        if (_leader is { } leader)
-        {
-            _leaderCalls.Abandon(leader.Leader, new(leader.Term, _id, int.MaxValue, 0, null, null));
-        }
-
-        Release();
-    }
-
-    /// <summary>Ends the transaction. The client receives the reason with its next request.</summary>
-    internal Failure Lose(Failure reason)
-    {
-        _loss ??= reason;
-        Dispose();
-        return _loss;
-    }
-
-    /// <summary>
-    /// Drops all that the ended transaction has kept. The list of reads is replaced, because a message may still refer to it.
-    /// </summary>
-    private void Release()
-    {
-        lock (_memory)
-        {
-            (_reads, _savepoints, _progress) = ([], new(), _progress with { Sql = "" });
-            _memory.Dispose();
-        }
-
-        _owner.Forget(this);
+        // The advice of these errors is meant for a write that can be sent again.
+        const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
+        return
+            result is WriteResult.NotDone { Failure: { Code: FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum } error }
+            ? new WriteResult.NotDone(error with { Detail = $"{error.Detail} {Advice}" })
+            : result;
     }
 
     /// <summary>Reserves memory until the transaction ends. False if there is none.</summary>
     private bool TryKeep(long bytes)
     {
-        lock (_memory)
+        lock (_lock)
         {
             return IsOver || _memory.TryGrow(bytes);
         }
@@ -533,7 +560,7 @@ internal sealed class Transaction : IDisposable
     /// <summary>Drops the reads, which the leader now has or will never get.</summary>
     private void ForgetReads()
     {
-        lock (_memory)
+        lock (_lock)
         {
             _memory.Shrink(IsOver ? 0 : _readBytes);
             (_reads, _readBytes) = ([], 0);
@@ -553,7 +580,7 @@ internal sealed class Transaction : IDisposable
         }
 
         var (read, bytes) = (new SeenResult(statement, SeenResult.DigestOf(outcome.Result, outcome.Failure)), WriteSize.Of([statement]));
-        lock (_memory)
+        lock (_lock)
         {
             // The transaction may never write, so its reads go on without being kept.
             _writeRefusal =
@@ -626,7 +653,7 @@ internal sealed class Transaction : IDisposable
 
         // The transaction ended in the meantime.
         EndSnapshot();
-        return _loss ?? Lost();
+        return Loss ?? Lost();
     }
 
     private void EndSnapshot() => Interlocked.Exchange(ref _reading, null)?.Dispose();
@@ -678,7 +705,7 @@ internal sealed class Transaction : IDisposable
                     if (IsOver)
                     {
                         // The transaction ended before Dispose could see the leader.
-                        return new(null, _loss ?? Lost(), IsOver: true);
+                        return new(null, Loss ?? Lost(), IsOver: true);
                     }
 
                     start = new(_options.Database, _options.Caller, _options.WithoutForeignKeys, _basis)
@@ -745,6 +772,11 @@ internal sealed class Transaction : IDisposable
         StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
     }
 
+    private static Failure Ended { get; } = new(FailureCode.NoSuchTransaction, "The transaction has ended.");
+
+    private static Failure Unanswered { get; } =
+        new(FailureCode.OutcomeUnknown, "The wait for the commit has ended early. Check whether it took effect before you run it again.");
+
     private static Failure TooManyReads { get; } =
         new(
             FailureCode.TooLarge,
@@ -758,8 +790,8 @@ internal sealed class Transaction : IDisposable
                 + "transaction was rolled back; run it again from the beginning."
         );
 
-    /// <summary>Its current or last statement, its state since a timestamp, and its age at that time.</summary>
-    private sealed record Progress(string Sql, string State, long Since, TimeSpan Age);
+    /// <summary>Its current or last statement, whether that runs, since when, and its age at that time.</summary>
+    private sealed record Progress(string Sql, bool IsRunning, long Since, TimeSpan Age);
 
     /// <summary>The snapshot that is read until the first write.</summary>
     private sealed record Reading(ReadSnapshot Snapshot, DatabaseLease Lease) : IDisposable

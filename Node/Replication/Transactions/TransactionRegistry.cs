@@ -29,7 +29,8 @@ internal sealed class TransactionRegistry(
     public IEnumerable<ActivityItem> List() => _transactions.Values.Select(t => t.Describe(self));
 
     /// <summary>Rolls a transaction back. False if it has ended, or is being committed.</summary>
-    public bool Cancel(string id) => _transactions.Values.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryCancel() == true;
+    public bool Cancel(string id) =>
+        _transactions.Values.FirstOrDefault(t => t.ActivityIdOn(self) == id)?.TryRollBack(ActivityItem.Cancellation("transaction")) == true;
 
     /// <summary>
     /// Creates a transaction, which uses nothing until it begins. The caller must dispose it.
@@ -73,7 +74,7 @@ internal sealed class TransactionRegistry(
         {
             if (host.Authority.Check(transaction.Options.Caller) is { } refusal)
             {
-                transaction.Lose(Transaction.RolledBack(refusal));
+                transaction.TryRollBack(Transaction.Refused(refusal));
             }
         }
 
@@ -81,7 +82,7 @@ internal sealed class TransactionRegistry(
         {
             if (_transactions.TryGetValue(notice.Transaction, out var transaction) && transaction.Term == notice.Term)
             {
-                transaction.TryLose(notice.Failure!);
+                transaction.TryRollBack(notice.Failure!);
             }
         }
 
@@ -92,7 +93,7 @@ internal sealed class TransactionRegistry(
             if (transaction.FindTimeout(() => IsInTheWay(transaction)) is { } timeout)
             {
                 var wasReading = transaction.IsReading;
-                transaction.TryLose(timeout);
+                transaction.TryRollBack(timeout);
 
                 // No more transactions may end than necessary.
                 if (wasReading && !transaction.IsReading && readers?.ContainsKey(transaction.Options.Database) == true)
