@@ -74,8 +74,21 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
         // Transactions
         var snapshots = new TransactionReads(databases, Barrier, guard, runtime);
-        var host = new TransactionHost(databases, Reads, snapshots, Barrier, Writes, Position, Authority, availability, statements);
-        Transactions = new(Id, options.Transactions, host, replica.LeaderCalls, runtime);
+        Transactions = new(
+            Id,
+            options.Transactions,
+            databases,
+            Reads,
+            snapshots,
+            Barrier,
+            Writes,
+            Position,
+            Authority,
+            availability,
+            statements,
+            replica.LeaderCalls,
+            runtime
+        );
 
         // Administration and maintenance
         _catchUp = new(Timeouts, Barrier, raft, health, availability, logger);

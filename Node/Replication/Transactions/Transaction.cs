@@ -39,7 +39,21 @@ internal abstract record TransactionStage
 /// safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/> and
 /// <see cref="FindTimeout"/>.
 /// </summary>
-internal sealed class Transaction : IDisposable
+internal sealed class Transaction(
+    Guid id,
+    TransactionOptions options,
+    TransactionRegistry owner,
+    DatabaseSet databases,
+    ReadService reads,
+    TransactionReads snapshots,
+    ReadBarrier barrier,
+    WriteService writes,
+    ReplicaPosition position,
+    Authority authority,
+    NodeAvailability availability,
+    StatementStatistics statistics,
+    LeaderConnection leaderCalls
+) : IDisposable
 {
     /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
     private const int CommitTimeFactor = 3;
@@ -47,18 +61,12 @@ internal sealed class Transaction : IDisposable
     /// <summary>The memory for a savepoint in addition to its name.</summary>
     private const int SavepointBytes = 32;
 
-    private readonly TransactionRegistry _owner;
-    private readonly TransactionHost _host;
-    private readonly LeaderConnection _leaderCalls;
-    private readonly TransactionOptions _options;
-    private readonly Guid _id;
-
     // Guards changes of the stage, and the memory with what it counts.
     private readonly Lock _lock = new();
     private volatile TransactionStage _stage = new Open();
 
     // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes.
-    private readonly MemoryReservation _memory;
+    private readonly MemoryReservation _memory = owner.Limits.Memory.Open(options.Token?.Share);
 
     // Only those of a read-only transaction. The leader has those of the others.
     private SavepointStack _savepoints = new();
@@ -74,30 +82,19 @@ internal sealed class Transaction : IDisposable
 
     // The database that it belongs to; null until this node has it.
     private DatabaseId? _database;
-    private long? _asOf;
+    private long? _asOf = options.AsOf;
     private int _number;
     private TimeSpan _leaderTime;
 
     // What operators see.
-    private readonly long _begunAt;
-    private volatile Progress _progress;
-
-    internal Transaction(TransactionRegistry owner, TransactionHost host, LeaderConnection leaderCalls, TransactionOptions options, Guid id)
-    {
-        (_owner, _host, _id) = (owner, host, id);
-        _leaderCalls = leaderCalls;
-        _options = options;
-        _asOf = options.AsOf;
-        _memory = owner.Limits.Memory.Open(options.Token?.Share);
-        _begunAt = owner.Time.GetTimestamp();
-        _progress = new("BEGIN", IsRunning: false, _begunAt, TimeSpan.Zero);
-    }
+    private readonly long _begunAt = owner.Time.GetTimestamp();
+    private volatile Progress _progress = new("BEGIN", IsRunning: false, owner.Time.GetTimestamp(), TimeSpan.Zero);
 
     /// <summary>Identifies it in the cluster.</summary>
-    public Guid Id => _id;
+    public Guid Id => id;
 
     /// <summary>The transaction's options.</summary>
-    public TransactionOptions Options => _options;
+    public TransactionOptions Options => options;
 
     /// <summary>
     /// The node to which the client has sent its current request; null for this one. If that is the master, the transaction may change the
@@ -106,7 +103,7 @@ internal sealed class Transaction : IDisposable
     public NodeId? Via { get; set; }
 
     /// <summary>How long other clients wait for it.</summary>
-    public TimeSpan Duration => _options.Duration ?? _owner.Limits.Timeout;
+    public TimeSpan Duration => options.Duration ?? owner.Limits.Timeout;
 
     /// <inheritdoc cref="TransactionStage"/>
     public TransactionStage Stage => _stage;
@@ -134,11 +131,11 @@ internal sealed class Transaction : IDisposable
     /// <returns>Null, or why the transaction could not begin and has ended.</returns>
     public async Task<Failure?> BeginAsync(TimeSpan limit, bool isStatementNext, CancellationToken cancellationToken)
     {
-        var deadline = _owner.Time.DeadlineAfter(limit);
-        if (_options.BeginsOnLeader)
+        var deadline = owner.Time.DeadlineAfter(limit);
+        if (options.BeginsOnLeader)
         {
             // Otherwise the leader chooses the database at once. It may know a newer one than this node.
-            if (_options.Mode == TransactionMode.Concurrent && !isStatementNext)
+            if (options.Mode == TransactionMode.Concurrent && !isStatementNext)
             {
                 Bind();
                 return null;
@@ -155,13 +152,11 @@ internal sealed class Transaction : IDisposable
             return outcome.Failure;
         }
 
-        if (_options.IsStrong || _options.MinIndex > _host.AppliedOf(_options.Database))
+        if (options.IsStrong || options.MinIndex > position.AppliedOf(options.Database))
         {
             Enter(isRunning: true, "BEGIN");
-            var consistency = new ReadConsistency(_options.IsStrong, _options.MinIndex);
-            var behind = await EndIfThrownAsync(
-                _host.Barrier.WaitAsync(_options.Database, consistency, deadline, cancellationToken).AsTask()
-            );
+            var consistency = new ReadConsistency(options.IsStrong, options.MinIndex);
+            var behind = await EndIfThrownAsync(barrier.WaitAsync(options.Database, consistency, deadline, cancellationToken).AsTask());
             Enter(isRunning: false, "BEGIN");
             if (behind is not null)
             {
@@ -169,19 +164,19 @@ internal sealed class Transaction : IDisposable
             }
         }
 
-        if (_host.Authority.CheckMove(_options.Database) is { } moved)
+        if (authority.CheckMove(options.Database) is { } moved)
         {
             return Lose(moved);
         }
 
         // Only after the wait, because the database may have been created a moment ago.
-        if (!_host.Has(_options.Database))
+        if (!databases.Names.Contains(options.Database))
         {
-            return Lose(DatabaseSet.NoSuchDatabase(_options.Database));
+            return Lose(DatabaseSet.NoSuchDatabase(options.Database));
         }
 
         Bind();
-        return _options.Mode == TransactionMode.ReadOnly ? await OpenSnapshotAsync(deadline, cancellationToken) : null;
+        return options.Mode == TransactionMode.ReadOnly ? await OpenSnapshotAsync(deadline, cancellationToken) : null;
     }
 
     /// <summary>Begins the transaction without a statement.</summary>
@@ -208,15 +203,11 @@ internal sealed class Transaction : IDisposable
         var shown = ActivityItem.Shorten(statement.Sql);
         var started = Enter(isRunning: true, shown);
         var outcome = await EndIfThrownAsync(ExecuteAsync(statement, limit, memory, cancellationToken));
-        var time = _owner.Time.GetElapsedTime(started, Enter(isRunning: false, IsOver ? "" : shown));
-        _database ??= outcome.Failure is null ? _host.Authority.IdOf(_options.Database) : null;
+        var time = owner.Time.GetElapsedTime(started, Enter(isRunning: false, IsOver ? "" : shown));
+        _database ??= outcome.Failure is null ? authority.IdOf(options.Database) : null;
         if (_database is { } database)
         {
-            _host.Statistics.Add(
-                database,
-                statement.Sql,
-                StatementCall.Of(time, outcome.Result is { } result ? [result] : [], outcome.Failure)
-            );
+            statistics.Add(database, statement.Sql, StatementCall.Of(time, outcome.Result is { } result ? [result] : [], outcome.Failure));
         }
 
         return outcome;
@@ -228,12 +219,12 @@ internal sealed class Transaction : IDisposable
         Enter(isRunning: false, _progress.Sql);
         if (_leader is var (leader, term))
         {
-            _leaderCalls.Tell(leader, new(term, _id, 0, 0, null, null) { IsKeepAlive = true });
+            leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true });
         }
     }
 
     /// <summary>Its id in the list of activities.</summary>
-    public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, _id);
+    public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, id);
 
     /// <summary>Describes it for operators.</summary>
     /// <param name="self">This node.</param>
@@ -247,15 +238,15 @@ internal sealed class Transaction : IDisposable
         return new(
             ActivityIdOn(self),
             "transaction",
-            _options.Database,
+            options.Database,
             sql,
-            _options.Token?.Name,
-            _options.Client,
+            options.Token?.Name,
+            options.Client,
             self.Value,
-            (long)_owner.Time.GetElapsedTime(_begunAt).TotalMilliseconds
+            (long)owner.Time.GetElapsedTime(_begunAt).TotalMilliseconds
         )
         {
-            TokenId = _options.Token?.Id,
+            TokenId = options.Token?.Id,
             State = state,
             WaitsFor = state switch
             {
@@ -269,9 +260,9 @@ internal sealed class Transaction : IDisposable
     /// <inheritdoc cref="TransactionLimits.FindTimeout"/>
     internal Failure? FindTimeout(Func<bool> isInTheWay)
     {
-        var (progress, now) = (_progress, _owner.Time.GetTimestamp());
-        var isIdle = !progress.IsRunning && _owner.Time.GetElapsedTime(progress.Since, now) > _owner.Limits.Idle;
-        return IsCounting(progress) ? _owner.Limits.FindTimeout(isIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
+        var (progress, now) = (_progress, owner.Time.GetTimestamp());
+        var isIdle = !progress.IsRunning && owner.Time.GetElapsedTime(progress.Since, now) > owner.Limits.Idle;
+        return IsCounting(progress) ? owner.Limits.FindTimeout(isIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
     }
 
     /// <summary>The error for a transaction whose token or database has ended.</summary>
@@ -294,25 +285,25 @@ internal sealed class Transaction : IDisposable
     }
 
     /// <summary>Ties the transaction to the database that has its name now.</summary>
-    private void Bind() => _asOf ??= _host.Authority.CreationOf(_options.Database);
+    private void Bind() => _asOf ??= authority.CreationOf(options.Database);
 
     /// <summary>Ends the transaction if its token or its database has ended. Returns the reason, or null.</summary>
     private Failure? Authorize()
     {
-        _database ??= _host.Authority.IdOf(_options.Database);
-        return _host.Authority.Check(_options.Caller, _options.Database, _asOf) is { } refusal ? Lose(Refused(refusal)) : null;
+        _database ??= authority.IdOf(options.Database);
+        return authority.Check(options.Caller, options.Database, _asOf) is { } refusal ? Lose(Refused(refusal)) : null;
     }
 
     /// <summary>Whether the current time counts towards its age. Statements on the leader, and long ones, have their own limits.</summary>
-    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !_options.MayTakeLong);
+    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !options.MayTakeLong);
 
     private TimeSpan AgeAt(Progress progress, long now) =>
-        progress.Age + (IsCounting(progress) ? _owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
+        progress.Age + (IsCounting(progress) ? owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
 
     /// <summary>Changes what operators see, and returns the timestamp.</summary>
     private long Enter(bool isRunning, string sql)
     {
-        var now = _owner.Time.GetTimestamp();
+        var now = owner.Time.GetTimestamp();
         _progress = new(sql, isRunning, now, AgeAt(_progress, now));
         return now;
     }
@@ -324,20 +315,20 @@ internal sealed class Transaction : IDisposable
         CancellationToken cancellationToken
     )
     {
-        var deadline = _owner.Time.DeadlineAfter(limit);
+        var deadline = owner.Time.DeadlineAfter(limit);
         var control = TransactionControl.Parse(statement.Sql);
         if (control?.Verb == TransactionVerb.Savepoint && !TryKeep(SavepointBytes + control.Name.Length))
         {
             return new(null, MemoryBudget.Exhausted);
         }
 
-        if (control is not null && _options.Mode == TransactionMode.ReadOnly)
+        if (control is not null && options.Mode == TransactionMode.ReadOnly)
         {
             return ApplySavepoint(control) is { } unknown ? new(null, SqliteErrors.Rejected(unknown)) : new(new(0, 0, null), null);
         }
 
         var outcome =
-            _leader is not null || _options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken)
+            _leader is not null || options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken)
             // A client that creates a savepoint is about to write.
             : control is not null || IsFirstWrite(statement) ? await UpgradeAsync(statement, deadline, cancellationToken)
             : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
@@ -353,7 +344,7 @@ internal sealed class Transaction : IDisposable
     /// </summary>
     private bool IsFirstWrite(Statement statement) =>
         _reading is null
-        && _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
+        && options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
         && WriteSyntax.IsWrite(statement.Sql);
 
     private string? ApplySavepoint(TransactionControl control)
@@ -385,7 +376,7 @@ internal sealed class Transaction : IDisposable
                 return new(null, loss, IsOver: true);
             case ReadOutcome.RowsRead { Rows: var rows }:
                 return Remember(statement, new(new(0, 0, rows) { ScannedRows = outcome.ScannedRows }, null));
-            case ReadOutcome.NotARead when _options.Mode == TransactionMode.ReadOnly:
+            case ReadOutcome.NotARead when options.Mode == TransactionMode.ReadOnly:
                 return new(
                     null,
                     new(FailureCode.Forbidden, "attempt to write a readonly database: the transaction is read-only.", SqliteErrors.ReadOnly)
@@ -395,8 +386,8 @@ internal sealed class Transaction : IDisposable
             case ReadOutcome.Failed { Failure: { Code: FailureCode.TransactionLost } lost }:
                 return new(null, Lose(lost), IsOver: true);
             case ReadOutcome.Failed { Failure.Code: FailureCode.SqlError }
-                when _options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
-                    && ((_reads.Count == 0 && !_options.IsStrong) || WriteSyntax.IsWrite(statement.Sql))
+                when options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
+                    && ((_reads.Count == 0 && !options.IsStrong) || WriteSyntax.IsWrite(statement.Sql))
                     && _writeRefusal is null:
                 // The statement may use a table that this node does not have yet.
                 return await UpgradeAsync(statement, deadline, cancellationToken);
@@ -422,7 +413,7 @@ internal sealed class Transaction : IDisposable
         }
 
         Enter(isRunning: false, _progress.Sql);
-        var deadline = _owner.Time.DeadlineAfter(limit);
+        var deadline = owner.Time.DeadlineAfter(limit);
         if (_leader is not null && !IsOver)
         {
             var outcome = await SendAsync(statement, deadline, cancellationToken, describes: true);
@@ -434,7 +425,7 @@ internal sealed class Transaction : IDisposable
         var described = await (
             _reading is { } reading
                 ? ReadAsync(reading, statement, describes: true, memory, deadline, cancellationToken)
-                : _host.Reads.DescribeAsync(_options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
+                : reads.DescribeAsync(options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
         );
         return Authorize() is { } ended ? new ReadOutcome.Failed(ended) : described;
     }
@@ -460,7 +451,7 @@ internal sealed class Transaction : IDisposable
         try
         {
             return result = _leader is null
-                ? new WriteResult.Done(_host.AppliedOf(_options.Database), [])
+                ? new WriteResult.Done(position.AppliedOf(options.Database), [])
                 : await ReplicateAsync(key, limit, cancellationToken);
         }
         finally
@@ -517,10 +508,10 @@ internal sealed class Transaction : IDisposable
         if (to is not Committed && _leader is { } leader)
         {
             // This frees the turn at once. It cannot undo a commit that the leader has already proposed.
-            _leaderCalls.Abandon(leader.Leader, new(leader.Term, _id, int.MaxValue, 0, null, null));
+            leaderCalls.Abandon(leader.Leader, new(leader.Term, id, int.MaxValue, 0, null, null));
         }
 
-        _owner.Forget(this);
+        owner.Forget(this);
         return true;
     }
 
@@ -529,16 +520,16 @@ internal sealed class Transaction : IDisposable
     {
         var commit = new WriteCommand
         {
-            Database = _options.Database,
+            Database = options.Database,
             IsTransaction = true,
-            Interactive = new(_id),
+            Interactive = new(id),
             IdempotencyKey = key,
-            Caller = _options.Caller,
+            Caller = options.Caller,
         };
 
         // The leader compares the results, executes the statements again, and also records their changes.
-        limit += _options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
-        var result = await _host.CommitAsync(commit, limit, cancellationToken);
+        limit += options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
+        var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
 
         // The advice of these errors is meant for a write that can be sent again.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
@@ -571,7 +562,7 @@ internal sealed class Transaction : IDisposable
     private StepOutcome Remember(Statement statement, StepOutcome outcome)
     {
         if (
-            _options is { Mode: TransactionMode.ReadOnly } or { Role: < TokenRole.Write }
+            options is { Mode: TransactionMode.ReadOnly } or { Role: < TokenRole.Write }
             || _writeRefusal is not null
             || (outcome.Failure is { } failure && !SeenResult.DependsOnData(failure))
         )
@@ -584,7 +575,7 @@ internal sealed class Transaction : IDisposable
         {
             // The transaction may never write, so its reads go on without being kept.
             _writeRefusal =
-                _reads.Count >= _owner.Limits.StatementsMax || _readBytes + bytes > _owner.Limits.BytesMax ? TooManyReads
+                _reads.Count >= owner.Limits.StatementsMax || _readBytes + bytes > owner.Limits.BytesMax ? TooManyReads
                 : !TryKeep(bytes) ? MemoryBudget.ExhaustedInTransaction
                 : null;
             if (_writeRefusal is not null)
@@ -611,34 +602,21 @@ internal sealed class Transaction : IDisposable
         CancellationToken cancellationToken
     )
     {
-        var started = _owner.Time.GetTimestamp();
+        var started = owner.Time.GetTimestamp();
         try
         {
-            return await _host.Snapshots.ReadAsync(
-                reading.Snapshot,
-                reading.Lease,
-                statement,
-                describes,
-                memory,
-                deadline,
-                cancellationToken
-            );
+            return await snapshots.ReadAsync(reading.Snapshot, reading.Lease, statement, describes, memory, deadline, cancellationToken);
         }
         finally
         {
-            _readTime += _owner.Time.GetElapsedTime(started);
+            _readTime += owner.Time.GetElapsedTime(started);
         }
     }
 
     private async Task<Failure?> OpenSnapshotAsync(Deadline deadline, CancellationToken cancellationToken)
     {
         Bind();
-        var (snapshot, lease, refusal) = await _host.Snapshots.OpenSnapshotAsync(
-            _options.Database,
-            _memory.Share,
-            deadline,
-            cancellationToken
-        );
+        var (snapshot, lease, refusal) = await snapshots.OpenSnapshotAsync(options.Database, _memory.Share, deadline, cancellationToken);
         if (refusal is not null)
         {
             return Lose(refusal);
@@ -660,9 +638,9 @@ internal sealed class Transaction : IDisposable
 
     private Task<StepOutcome> UpgradeAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)
     {
-        if (_options.Role < TokenRole.Write)
+        if (options.Role < TokenRole.Write)
         {
-            return Task.FromResult<StepOutcome>(new(null, TokenRoles.Refusal("Writing", TokenRole.Write, _options.Role)));
+            return Task.FromResult<StepOutcome>(new(null, TokenRoles.Refusal("Writing", TokenRole.Write, options.Role)));
         }
 
         if (_writeRefusal is { } refusal)
@@ -690,14 +668,14 @@ internal sealed class Transaction : IDisposable
                 TransactionStart? start = null;
                 if (_leader is null)
                 {
-                    if (_options.Role < TokenRole.Write)
+                    if (options.Role < TokenRole.Write)
                     {
-                        return Over(TokenRoles.Refusal("Writing", TokenRole.Write, _options.Role));
+                        return Over(TokenRoles.Refusal("Writing", TokenRole.Write, options.Role));
                     }
 
-                    if (await _leaderCalls.LeaderAsync(deadline, cancellationToken) is not { } leader)
+                    if (await leaderCalls.LeaderAsync(deadline, cancellationToken) is not { } leader)
                     {
-                        return Over(_host.NoLeader());
+                        return Over(NoLeader());
                     }
 
                     _leader = leader;
@@ -708,15 +686,15 @@ internal sealed class Transaction : IDisposable
                         return new(null, Loss ?? Lost(), IsOver: true);
                     }
 
-                    start = new(_options.Database, _options.Caller, _options.WithoutForeignKeys, _basis)
+                    start = new(options.Database, options.Caller, options.WithoutForeignKeys, _basis)
                     {
                         AsOf = _asOf,
-                        MayTakeLong = _options.MayTakeLong,
-                        DurationMs = (int)(_options.Duration?.TotalMilliseconds ?? 0),
-                        IsConcurrent = _options.Mode != TransactionMode.Immediate,
-                        LocksAtFirstWrite = _options.LocksAtFirstWrite,
-                        HidesIds = _options.HidesIds,
-                        HidesRowids = _options.HidesRowids,
+                        MayTakeLong = options.MayTakeLong,
+                        DurationMs = (int)(options.Duration?.TotalMilliseconds ?? 0),
+                        IsConcurrent = options.Mode != TransactionMode.Immediate,
+                        LocksAtFirstWrite = options.LocksAtFirstWrite,
+                        HidesIds = options.HidesIds,
+                        HidesRowids = options.HidesRowids,
                         Reads = _reads,
                         ReadsMs = (int)Math.Min(_readTime.TotalMilliseconds, int.MaxValue),
                     };
@@ -728,7 +706,7 @@ internal sealed class Transaction : IDisposable
 
                 var request = new TransactionRequest(
                     _leader.Value.Term,
-                    _id,
+                    id,
                     _number + 1,
                     (int)deadline.Remaining.TotalMilliseconds,
                     start,
@@ -738,9 +716,9 @@ internal sealed class Transaction : IDisposable
                     Describes = describes,
                     Via = Via,
                 };
-                var started = _owner.Time.GetTimestamp();
-                var reply = await _leaderCalls.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken);
-                _leaderTime += statement is null ? TimeSpan.Zero : _owner.Time.GetElapsedTime(started);
+                var started = owner.Time.GetTimestamp();
+                var reply = await leaderCalls.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken);
+                _leaderTime += statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
                 if (reply is null && _number == 0 && !IsOver && !deadline.HasPassed)
                 {
                     // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader
@@ -771,6 +749,14 @@ internal sealed class Transaction : IDisposable
 
         StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
     }
+
+    private Failure NoLeader() =>
+        availability.IsStopping
+            ? NodeAvailability.Stopping
+            : new(
+                FailureCode.NoQuorum,
+                $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up; reads still work."
+            );
 
     private static Failure Ended { get; } = new(FailureCode.NoSuchTransaction, "The transaction has ended.");
 

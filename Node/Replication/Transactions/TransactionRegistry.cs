@@ -4,6 +4,8 @@ using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication.Transactions;
 
@@ -11,7 +13,15 @@ namespace DistDb.Node.Replication.Transactions;
 internal sealed class TransactionRegistry(
     NodeId self,
     TransactionLimits limits,
-    TransactionHost host,
+    DatabaseSet databases,
+    ReadService reads,
+    TransactionReads snapshots,
+    ReadBarrier barrier,
+    WriteService writes,
+    ReplicaPosition position,
+    Authority authority,
+    NodeAvailability availability,
+    StatementStatistics statistics,
     LeaderConnection leaderCalls,
     NodeRuntime runtime
 )
@@ -38,7 +48,7 @@ internal sealed class TransactionRegistry(
     /// <returns>Null and the reason if this node accepts no more transactions.</returns>
     public Transaction? Open(TransactionOptions transaction, out Failure? failure)
     {
-        failure = host.Refusal(transaction.Database)
+        failure = availability.Refusal(transaction.Database)
             ?? (
                 !_limit.TryTake(transaction.Token?.Share)
                     ? new(
@@ -53,7 +63,21 @@ internal sealed class TransactionRegistry(
             return null;
         }
 
-        var opened = new Transaction(this, host, leaderCalls, transaction, runtime.NewGuid());
+        var opened = new Transaction(
+            runtime.NewGuid(),
+            transaction,
+            this,
+            databases,
+            reads,
+            snapshots,
+            barrier,
+            writes,
+            position,
+            authority,
+            availability,
+            statistics,
+            leaderCalls
+        );
         _transactions.TryAdd(opened.Id, opened);
         return opened;
     }
@@ -72,7 +96,7 @@ internal sealed class TransactionRegistry(
     {
         foreach (var (_, transaction) in _transactions)
         {
-            if (host.Authority.Check(transaction.Options.Caller) is { } refusal)
+            if (authority.Check(transaction.Options.Caller) is { } refusal)
             {
                 transaction.TryRollBack(Transaction.Refused(refusal));
             }
