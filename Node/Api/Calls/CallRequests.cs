@@ -62,17 +62,17 @@ internal static class CallRequests
                     ? new()
                     {
                         Database = call.Database,
-                        ModeName = BeginTransactionRequest.NameOf(call.Mode),
-                        DurationMs = call.DurationMs > 0 ? call.DurationMs : null,
+                        Mode = call.Mode,
+                        Duration = call.DurationMs > 0 ? TimeSpan.FromMilliseconds(call.DurationMs) : null,
                         KeepsAlive = true,
                         LocksAtFirstWrite = call.Has(CallOptions.LocksAtFirstWrite),
                         IsStrong = call.Has(CallOptions.Strong),
-                        ForeignKeys = !call.Has(CallOptions.WithoutForeignKeys),
-                        Schema = call.Has(CallOptions.Schema),
+                        WithoutForeignKeys = call.Has(CallOptions.WithoutForeignKeys),
+                        NeedsMaster = call.Has(CallOptions.Schema),
 
                         // Applications get ids only from queries.
-                        LastInsertId = false,
-                        MinIndex = call.MinIndex,
+                        HidesIds = true,
+                        MinIndex = new(call.MinIndex),
                     }
                     : null,
         };

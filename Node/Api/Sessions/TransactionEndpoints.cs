@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
@@ -118,7 +119,7 @@ internal sealed class TransactionEndpoints(
         {
             json.WriteString("id"u8, id);
             json.WriteString("database"u8, transaction.Options.Database);
-            json.WriteString("mode"u8, begin.ModeName);
+            json.WriteString("mode"u8, JsonNamingPolicy.SnakeCaseLower.ConvertName(begin.Mode.ToString()));
             json.WriteNumber("idle_ms"u8, (long)limits.Idle.TotalMilliseconds);
             json.WriteNumber("timeout_ms"u8, (long)transaction.Duration.TotalMilliseconds);
         }

@@ -61,7 +61,7 @@ internal sealed class TransactionService(
     )
     {
         var options = OptionsOf(access, steps.Begin!);
-        if (steps.Begin!.Schema && !schema.IsOpenTo(options.Client!))
+        if (options.NeedsMaster && !schema.IsOpenTo(options.Client!))
         {
             throw new RequestRejectedException(
                 FailureCode.NotMaster,
@@ -275,19 +275,16 @@ internal sealed class TransactionService(
         return null;
     }
 
-    private TransactionOptions OptionsOf(ClientAccess access, BeginTransactionRequest request)
+    /// <summary>Checks the options that a client has asked for, limits their duration, and adds the client.</summary>
+    private TransactionOptions OptionsOf(ClientAccess access, TransactionOptions request)
     {
-        if (!DatabaseName.TryParse(request.Database ?? DatabaseName.Main.Value, out var database))
+        if (!DatabaseName.TryParse(request.Database, out var database))
         {
             throw StrictJson.Bad($"\"{request.Database}\" is not a valid database name. Nothing was done.");
         }
 
         access.Require(database);
-        var mode = request.Mode
-            ?? throw StrictJson.Bad(
-                $"Unknown mode \"{request.ModeName}\"; use deferred, concurrent, immediate or read_only. Nothing was done."
-            );
-        if (mode == TransactionMode.ReadOnly && (request.Schema || !request.ForeignKeys))
+        if (request.Mode == TransactionMode.ReadOnly && (request.NeedsMaster || request.WithoutForeignKeys))
         {
             throw StrictJson.Bad(
                 "\"schema\": true and \"foreign_keys\": false are valid only for transactions that can write, not for "
@@ -295,27 +292,18 @@ internal sealed class TransactionService(
             );
         }
 
-        if (request.LocksAtFirstWrite && mode != TransactionMode.Deferred)
+        if (request.LocksAtFirstWrite && request.Mode != TransactionMode.Deferred)
         {
             throw StrictJson.Bad("\"lock_at_first_write\": true is valid only for the mode deferred. Nothing was done.");
         }
 
         var limits = registry.Limits;
-        var duration =
-            request.DurationMs is { } ms ? TimeSpan.FromMilliseconds(ms)
-            : request.KeepsAlive ? new[] { limits.Lifetime, limits.Timeout }.Max()
-            : (TimeSpan?)null;
+        var duration = request.Duration ?? (request.KeepsAlive ? new[] { limits.Lifetime, limits.Timeout }.Max() : null);
         var durationMax = new[] { limits.Lifetime, limits.Timeout, timeouts.Of(duration, access.Token) }.Max();
-        return new()
+        return request with
         {
             Database = database.Value,
             Duration = duration > durationMax ? durationMax : duration,
-            Mode = mode,
-            WithoutForeignKeys = !request.ForeignKeys,
-            HidesIds = !request.LastInsertId,
-            LocksAtFirstWrite = request.LocksAtFirstWrite,
-            MinIndex = new(request.MinIndex),
-            IsStrong = request.IsStrong,
             Client = access.Client,
             Token = access.Token,
         };

@@ -4,6 +4,7 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Transactions;
 
 namespace DistDb.Node.Api.Sessions;
 
@@ -23,8 +24,8 @@ internal sealed record TransactionSteps(
     TimeSpan? Timeout
 )
 {
-    /// <summary>The transaction's options if this request begins it; otherwise null.</summary>
-    public BeginTransactionRequest? Begin { get; init; }
+    /// <summary>The options that the client has asked for if this request begins the transaction; otherwise null.</summary>
+    public TransactionOptions? Begin { get; init; }
 
     /// <summary>Whether it only shows that the client is alive.</summary>
     public bool IsKeepAlive => this is { Begin: null, Statements.Count: 0, EndsWithCommit: false, EndsWithRollback: false };
@@ -46,7 +47,7 @@ internal static class TransactionStepsParser
     public static TransactionSteps ParseBegin(ReadOnlySpan<byte> body) =>
         StrictJson.ReadBody(body.IsEmpty ? "{}"u8 : body, json => Read(json, new()));
 
-    private static TransactionSteps Read(ReadOnlySpan<byte> body, BeginTransactionRequest? begin)
+    private static TransactionSteps Read(ReadOnlySpan<byte> body, TransactionOptions? begin)
     {
         var reader = new Utf8JsonReader(body, StrictJson.Options);
         reader.Read();
@@ -61,7 +62,7 @@ internal static class TransactionStepsParser
         IReadOnlyList<Statement>? statements = null;
         string? id = null;
         SessionCounters? counters = null;
-        long? timeoutMs = null;
+        TimeSpan? timeout = null;
         HashSet<string> names = [];
         bool? commit = null,
             rollback = null,
@@ -81,7 +82,7 @@ internal static class TransactionStepsParser
                     counters = QueryRequestParser.ReadCounters(ref reader);
                     break;
                 case "timeout_ms":
-                    timeoutMs = StrictJson.ReadPositive(ref reader, name, int.MaxValue, "milliseconds");
+                    timeout = ReadTime(ref reader, name);
                     break;
                 case var _ when begin is not null:
                     begin = ReadOption(ref reader, name, begin);
@@ -113,35 +114,34 @@ internal static class TransactionStepsParser
                 "The body must contain \"statements\", \"commit\": true, \"rollback\": true or \"keep_alive\": true."
             ),
             (_, not true, _) when id is not null => throw StrictJson.Bad("\"id\" is valid only with \"commit\": true."),
-            _ => new(
-                statements ?? [],
-                commit is true,
-                rollback is true,
-                RequestFields.RequireValidId(id),
-                counters,
-                timeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null
-            )
+            _ => new(statements ?? [], commit is true, rollback is true, RequestFields.RequireValidId(id), counters, timeout)
             {
                 Begin = begin,
             },
         };
     }
 
-    private static BeginTransactionRequest ReadOption(ref Utf8JsonReader reader, string name, BeginTransactionRequest begin) =>
+    private static TransactionOptions ReadOption(ref Utf8JsonReader reader, string name, TransactionOptions begin) =>
         name switch
         {
-            "database" => begin with { Database = StrictJson.ReadOptionalText(ref reader, name) },
-            "mode" => begin with { ModeName = StrictJson.ReadOptionalText(ref reader, name) ?? begin.ModeName },
-            "foreign_keys" => begin with { ForeignKeys = reader.TokenType == JsonTokenType.Null || StrictJson.ReadFlag(ref reader, name) },
-            "last_insert_id" => begin with
+            "database" => begin with { Database = StrictJson.ReadOptionalText(ref reader, name) ?? begin.Database },
+            "mode" => StrictJson.ReadOptionalText(ref reader, name) switch
             {
-                LastInsertId = reader.TokenType == JsonTokenType.Null || StrictJson.ReadFlag(ref reader, name),
+                null or "deferred" => begin,
+                "concurrent" => begin with { Mode = TransactionMode.Concurrent },
+                "immediate" => begin with { Mode = TransactionMode.Immediate },
+                "read_only" => begin with { Mode = TransactionMode.ReadOnly },
+                var other => throw StrictJson.Bad(
+                    $"Unknown mode \"{other}\"; use deferred, concurrent, immediate or read_only. Nothing was done."
+                ),
             },
-            "schema" => begin with { Schema = StrictJson.ReadFlag(ref reader, name) },
+            "foreign_keys" => begin with { WithoutForeignKeys = IsOff(ref reader, name) },
+            "last_insert_id" => begin with { HidesIds = IsOff(ref reader, name) },
+            "schema" => begin with { NeedsMaster = StrictJson.ReadFlag(ref reader, name) },
             "commit" => throw StrictJson.Bad(
                 "A transaction cannot begin and commit in one request here. Send its statements as \"transaction\" to /query."
             ),
-            "duration_ms" => begin with { DurationMs = StrictJson.ReadPositive(ref reader, name, int.MaxValue, "milliseconds") },
+            "duration_ms" => begin with { Duration = ReadTime(ref reader, name) },
             "keep_alive" => begin with { KeepsAlive = StrictJson.ReadFlag(ref reader, name) },
             "lock_at_first_write" => begin with { LocksAtFirstWrite = StrictJson.ReadFlag(ref reader, name) },
             "consistency" => StrictJson.ReadOptionalText(ref reader, name) switch
@@ -150,10 +150,17 @@ internal static class TransactionStepsParser
                 "strong" => begin with { IsStrong = true },
                 var other => throw StrictJson.Bad($"Unknown consistency \"{other}\"; use local or strong. Nothing was done."),
             },
-            "min_index" => begin with { MinIndex = StrictJson.ReadCount(ref reader, name, "a log index") ?? 0 },
+            "min_index" => begin with { MinIndex = new(StrictJson.ReadCount(ref reader, name, "a log index") ?? 0) },
             _ => throw StrictJson.Bad(
                 $"Unknown field \"{name}\". Known fields: database, mode, foreign_keys, last_insert_id, schema, min_index, consistency, "
                     + "lock_at_first_write, keep_alive, duration_ms, statements, counters, timeout_ms."
             ),
         };
+
+    private static TimeSpan? ReadTime(ref Utf8JsonReader reader, string name) =>
+        StrictJson.ReadPositive(ref reader, name, int.MaxValue, "milliseconds") is { } ms ? TimeSpan.FromMilliseconds(ms) : null;
+
+    /// <summary>Reads a flag whose default is true, and returns whether it is false.</summary>
+    private static bool IsOff(ref Utf8JsonReader reader, string name) =>
+        reader.TokenType != JsonTokenType.Null && !StrictJson.ReadFlag(ref reader, name);
 }

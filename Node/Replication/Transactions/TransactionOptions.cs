@@ -44,6 +44,12 @@ internal sealed record TransactionOptions
     /// <summary>How long others wait for it, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.</summary>
     public TimeSpan? Duration { get; init; }
 
+    /// <summary>Whether its client will show that it is alive, and therefore wants the node's longer limit as its duration.</summary>
+    public bool KeepsAlive { get; init; }
+
+    /// <summary>Whether it must begin on the master, because it will change the schema.</summary>
+    public bool NeedsMaster { get; init; }
+
     /// <summary>See <see cref="WriteCommand.AsOf"/>; null for the database that has the name when the transaction begins.</summary>
     public long? AsOf { get; init; }
 
