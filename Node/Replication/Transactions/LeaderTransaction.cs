@@ -4,12 +4,38 @@ using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
+using static DistDb.Node.Replication.Transactions.LeaderStage;
 
 namespace DistDb.Node.Replication.Transactions;
 
+/// <summary>What a <see cref="LeaderTransaction"/> is doing.</summary>
+/// <param name="Request">Its request that has no response yet, or null.</param>
+internal abstract record LeaderStage(TransactionRequest? Request = null)
+{
+    /// <summary>It waits for a request, or for its commit to be executed.</summary>
+    /// <param name="Reply">The last response, which is sent again if its request arrives twice.</param>
+    public sealed record Idle(TransactionReply? Reply) : LeaderStage;
+
+    /// <summary>Its request waits for the lane, the turn or another transaction.</summary>
+    /// <param name="IsPostponed">Whether it also waits until its database has no open entry.</param>
+    public sealed record Waiting(TransactionRequest? Request, bool IsPostponed = false) : LeaderStage(Request);
+
+    /// <summary>Its lane executes the request, which <paramref name="Execution"/> stops.</summary>
+    public sealed record Executing(TransactionRequest? Request, CancellationTokenSource Execution) : LeaderStage(Request);
+
+    /// <summary>The outcome of its request waits for the entry on top of which it was executed.</summary>
+    public sealed record Withheld(TransactionRequest? Request, StepOutcome Outcome, OpenEntry Entry) : LeaderStage(Request);
+
+    /// <summary>It is part of a proposed entry, so the log decides about it.</summary>
+    public sealed record Proposed : LeaderStage;
+
+    /// <summary>The leader no longer has it. Its last statement may still be running.</summary>
+    public sealed record Ended : LeaderStage;
+}
+
 /// <summary>
-/// An interactive transaction at the leader. The lock of <see cref="LeaderTransactions"/> guards it, except while it
-/// has an <see cref="Execution"/>.
+/// An interactive transaction at the leader. Only <see cref="LeaderTransactions"/> changes its stage, and the lock of that class guards it,
+/// except while it is <see cref="Executing"/>.
 /// </summary>
 internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart start, MemoryReservation memory)
 {
@@ -23,6 +49,8 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     public NodeId Origin { get; } = origin;
 
     public TransactionStart Start { get; } = start;
+
+    public LeaderStage Stage { get; private set; } = new Idle(null);
 
     /// <summary>Identifies the process of <see cref="Origin"/> when the transaction began; 0 if unknown.</summary>
     public ulong Incarnation { get; set; }
@@ -39,15 +67,6 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>Whether it has its turn, or waits for it.</summary>
     public bool NeedsTurn { get; set; }
 
-    /// <summary>Whether its request waits until its database has no open entry.</summary>
-    public bool IsPostponed { get; set; }
-
-    /// <summary>
-    /// The outcome of its request, while that waits for the entry on top of which it was executed; otherwise null. A leader that is cut off
-    /// never commits that entry, and the client would have read a row that never existed.
-    /// </summary>
-    public (StepOutcome Outcome, OpenEntry Entry)? Withheld { get; set; }
-
     /// <summary>Its place in the <see cref="ConflictQueues"/>, or null.</summary>
     public int? Queue { get; set; }
 
@@ -61,39 +80,48 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     public Deadline? CommitDeadline { get; set; }
 
     /// <summary>Whether the leader waits for its client, not the other way round.</summary>
-    public bool IsWaitingForClient => Request is null && CommitDeadline is not { HasPassed: false };
+    public bool IsWaitingForClient => Stage.Request is null && CommitDeadline is not { HasPassed: false };
 
     /// <summary>Whether its client has sent nothing for <see cref="ConflictQueues.PauseMax"/>.</summary>
     public bool IsPaused => IsWaitingForClient && Pause.HasPassed;
 
-    /// <summary>The request to process next.</summary>
-    public TransactionRequest? Request { get; set; }
-
-    /// <summary>The deadline of that request.</summary>
+    /// <summary>The deadline of its request.</summary>
     public Deadline RequestDeadline { get; set; }
 
     /// <summary>The number of the last request.</summary>
     public int Number { get; set; }
 
-    /// <summary>The last response, which is sent again if the request arrives twice.</summary>
-    public TransactionReply? Reply { get; set; }
-
     /// <summary>From when its client counts as idle.</summary>
-    public Deadline Idle { get; set; }
+    public Deadline IdleAt { get; set; }
 
     /// <summary>The timestamp at which it got its <see cref="Content"/>.</summary>
     public long BegunAt { get; set; }
 
-    /// <summary>Stops its request while its lane is executing that; otherwise null.</summary>
-    public CancellationTokenSource? Execution { get; set; }
-
-    /// <summary>Whether it is part of the open batch.</summary>
-    public bool IsCommitting { get; set; }
-
-    public bool IsOver { get; set; }
-
     /// <summary>Counts its statements, and its current request or last response.</summary>
     public MemoryReservation Memory { get; } = memory;
+
+    /// <summary>Changes the stage.</summary>
+    public void Move(LeaderStage next)
+    {
+        // A commit can find a request only if the commit is a late copy of one that has failed.
+        Invariant.Check(
+            (Stage, next)
+                is
+                    (Idle, Waiting)
+                    or
+                    (Waiting, Executing)
+                    or
+                    (Executing, Waiting or Withheld or Idle)
+                    or
+                    (Withheld, Idle)
+                    or
+                    (not (Executing or Ended), Proposed)
+                    or
+                    (not Ended, Ended),
+            "a transaction at the leader has one request at a time, and ends once"
+        );
+        Stage = next;
+    }
 
     /// <summary>The time that counts towards its limits. Statements that may take long have their own limits.</summary>
     public TimeSpan AgeAt(TimeProvider time) =>

@@ -11,6 +11,7 @@ using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 using DistDb.Node.Transport;
+using static DistDb.Node.Replication.Transactions.LeaderStage;
 
 namespace DistDb.Node.Replication.Transactions;
 
@@ -82,7 +83,7 @@ internal sealed class LeaderTransactions(
         {
             if (request.IsKeepAlive)
             {
-                _all.GetValueOrDefault(request.Transaction)?.Idle = runtime.Time.DeadlineAfter(limits.Idle);
+                _all.GetValueOrDefault(request.Transaction)?.IdleAt = runtime.Time.DeadlineAfter(limits.Idle);
             }
             else if (request.Term == _term)
             {
@@ -97,7 +98,7 @@ internal sealed class LeaderTransactions(
         (LeaderTransaction Transaction, string? Sql)[] waiting;
         lock (_lock)
         {
-            waiting = [.. _all.Values.Where(t => t is { Request: not null, Execution: null }).Select(t => (t, t.Request!.Statement?.Sql))];
+            waiting = [.. _all.Values.Where(t => t.Stage is Waiting or Withheld).Select(t => (t, t.Stage.Request!.Statement?.Sql))];
         }
 
         return
@@ -128,7 +129,7 @@ internal sealed class LeaderTransactions(
     public void Sweep(bool mayAuthorize) =>
         Change(() =>
         {
-            foreach (var transaction in mayAuthorize ? _all.Values.Where(t => !t.IsCommitting).ToList() : [])
+            foreach (var transaction in mayAuthorize ? _all.Values.Where(t => t.Stage is not Proposed).ToList() : [])
             {
                 // A transaction with the write lock would delay the copy of a database that is being moved, and could never commit.
                 var (caller, database) = (transaction.Start.Caller, transaction.Start.Database);
@@ -139,15 +140,13 @@ internal sealed class LeaderTransactions(
             }
 
             // A lane may also give up its entry without a step for that, for example before a repair.
-            _all.Values.Where(t => t.Withheld is not null).ToList().ForEach(AnswerIfDecided);
-            foreach (var transaction in _all.Values.Where(t => t is { IsCommitting: false, Execution: null }).ToList())
+            _all.Values.Where(t => t.Stage is Withheld).ToList().ForEach(AnswerIfDecided);
+            foreach (var transaction in _all.Values.Where(t => t.Stage is not (Proposed or Executing)).ToList())
             {
                 ExpireIfDue(transaction);
             }
 
-            foreach (
-                var transaction in _all.Values.Where(t => t is { Request: not null, QueuedUntil: not null } && !_conflicts.MustWait(t))
-            )
+            foreach (var transaction in _all.Values.Where(t => t is { Stage: Waiting, QueuedUntil: not null } && !_conflicts.MustWait(t)))
             {
                 Signal(transaction, hasWork: true);
             }
@@ -163,15 +162,15 @@ internal sealed class LeaderTransactions(
         var hasEnded = false;
         Change(() =>
         {
-            if (queue.BeginTurn(database) is { IsOver: false } begun)
+            if (queue.BeginTurn(database) is { Stage: not Ended } begun)
             {
                 _byDatabase[database].Turn = begun;
             }
 
             if (_byDatabase.GetValueOrDefault(database) is { } state)
             {
-                waiting = [.. state.Open.Where(t => t.Request is not null)];
-                hasEnded = state.Present is { IsOver: true };
+                waiting = [.. state.Open.Where(t => t.Stage is Waiting)];
+                hasEnded = state.Present is { Stage: Ended };
                 state.Present = hasEnded ? null : state.Present;
                 Retire(database, state);
             }
@@ -189,7 +188,7 @@ internal sealed class LeaderTransactions(
 
     /// <summary>A database's open entry was committed or rolled back. Answers the statements that have run on top of it.</summary>
     public void EntryDecided(string database) =>
-        Change(() => _byDatabase.GetValueOrDefault(database)?.Open.FindAll(t => t.Withheld is not null).ForEach(AnswerIfDecided));
+        Change(() => _byDatabase.GetValueOrDefault(database)?.Open.FindAll(t => t.Stage is Withheld).ForEach(AnswerIfDecided));
 
     /// <summary>A transaction's commit has arrived. While it waits in the queue, its client is not idle.</summary>
     public void CommitArrived(Guid id, TimeSpan remaining)
@@ -208,7 +207,7 @@ internal sealed class LeaderTransactions(
         {
             if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
             {
-                (transaction.CommitDeadline, transaction.Idle) = (null, runtime.Time.DeadlineAfter(limits.Idle));
+                (transaction.CommitDeadline, transaction.IdleAt) = (null, runtime.Time.DeadlineAfter(limits.Idle));
                 NoteFailure(transaction, failure);
                 if (_conflicts.Leave(transaction))
                 {
@@ -254,7 +253,7 @@ internal sealed class LeaderTransactions(
         {
             if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
             {
-                transaction.IsCommitting = true;
+                transaction.Move(new Proposed());
                 Leave(transaction);
             }
         });
@@ -265,6 +264,7 @@ internal sealed class LeaderTransactions(
         lock (_lock)
         {
             _all.Remove(commit.Interactive!.Transaction, out var transaction);
+            transaction?.Move(new Ended());
             transaction?.Memory.Dispose();
             _endedByClient.Add(commit.Interactive.Transaction, EndedByClient);
         }
@@ -283,7 +283,7 @@ internal sealed class LeaderTransactions(
     public void DatabaseGone(string database) =>
         Change(() =>
         {
-            foreach (var transaction in _all.Values.Where(t => t.Start.Database == database && !t.IsCommitting).ToList())
+            foreach (var transaction in _all.Values.Where(t => t.Start.Database == database && t.Stage is not Proposed).ToList())
             {
                 var reason = new Failure(
                     FailureCode.TransactionLost,
@@ -343,7 +343,7 @@ internal sealed class LeaderTransactions(
         if (_byDatabase.GetValueOrDefault(database) is { } state && state.Open.Remove(transaction))
         {
             // The batch of a commit has already undone its statements.
-            state.Present = transaction.IsCommitting && state.Present == transaction ? null : state.Present;
+            state.Present = transaction.Stage is Proposed && state.Present == transaction ? null : state.Present;
             hasWork |= state.Present == transaction || (state.Turn == transaction && state.Open.Count > 0);
             state.Turn = state.Turn == transaction ? null : state.Turn;
             Retire(database, state);
@@ -394,8 +394,9 @@ internal sealed class LeaderTransactions(
             else if (MayRun(transaction, isOnEntry: entry is not null))
             {
                 var state = _byDatabase[transaction.Start.Database];
-                (request, hasTurn, state.Present) = (transaction.Request, state.Turn == transaction, transaction);
-                (transaction.Execution, transaction.QueuedUntil) = (execution, null);
+                (request, hasTurn, state.Present) = (transaction.Stage.Request, state.Turn == transaction, transaction);
+                transaction.Move(new Executing(request, execution));
+                transaction.QueuedUntil = null;
             }
         });
         if (request is null)
@@ -418,10 +419,9 @@ internal sealed class LeaderTransactions(
         {
             Change(() =>
             {
-                (transaction.Execution, transaction.IsPostponed) = (null, outcome.IsPostponed);
                 transaction.Spent += runtime.Time.GetElapsedTime(started);
                 NoteFailure(transaction, outcome.Failure);
-                if (!transaction.IsOver && transaction.Request == request && !outcome.IsPostponed)
+                if (transaction.Stage is not Ended)
                 {
                     AnswerExecuted(transaction, outcome, request.Statement is null ? null : entry);
                 }
@@ -432,7 +432,11 @@ internal sealed class LeaderTransactions(
     /// <param name="entry">The uncommitted entry that the outcome may depend on, or null.</param>
     private void AnswerExecuted(LeaderTransaction transaction, StepOutcome outcome, OpenEntry? entry)
     {
-        if (!outcome.IsOver && !transaction.TryReserve(RowCollector.BytesOf(outcome.Result?.Rows)))
+        if (outcome.IsPostponed)
+        {
+            transaction.Move(new Waiting(transaction.Stage.Request, IsPostponed: true));
+        }
+        else if (!outcome.IsOver && !transaction.TryReserve(RowCollector.BytesOf(outcome.Result?.Rows)))
         {
             // The statement cannot be undone alone. And transactions that kept their memory could all wait for each other's.
             Answer(transaction, null, MemoryBudget.ExhaustedInTransaction, isOver: true);
@@ -445,27 +449,27 @@ internal sealed class LeaderTransactions(
         {
             // The statement has seen the rows of an entry that is not committed yet. If this leader is cut off, they never will be. A
             // client that got them now could act on data that has never existed, so the answer waits for the entry.
-            transaction.Withheld = (outcome, entry);
+            transaction.Move(new Withheld(transaction.Stage.Request, outcome, entry));
             AnswerIfDecided(transaction);
         }
     }
 
     private void AnswerIfDecided(LeaderTransaction transaction)
     {
-        switch (transaction.Withheld)
+        switch (transaction.Stage)
         {
-            case (_, { Stage: EntryStage.RolledBack }):
+            case Withheld { Entry.Stage: EntryStage.RolledBack }:
                 Answer(transaction, null, EntryLost, isOver: true);
                 break;
-            case (var outcome, { Stage: not EntryStage.Executed }):
+            case Withheld { Outcome: var outcome, Entry.Stage: not EntryStage.Executed }:
                 Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
                 break;
         }
     }
 
     private bool MayRun(LeaderTransaction transaction, bool isOnEntry) =>
-        transaction is { Request: not null, Withheld: null, IsOver: false, IsCommitting: false }
-        && !(isOnEntry && (transaction.IsPostponed || transaction.IsLong))
+        transaction.Stage is Waiting waiting
+        && !(isOnEntry && (waiting.IsPostponed || transaction.IsLong))
         && _byDatabase[transaction.Start.Database].Turn is var turn
         && (turn == transaction || !(transaction.NeedsTurn || turn is { IsLong: true } || _conflicts.MustWait(transaction)));
 
@@ -507,7 +511,7 @@ internal sealed class LeaderTransactions(
         else if (from != transaction.Origin || request.Number <= transaction.Number)
         {
             // The client's node repeats a request until it has an answer. Executing it again would add an INSERT to the transaction twice.
-            if (transaction.Reply is { } reply && reply.Number == request.Number)
+            if (transaction.Stage is Idle { Reply: { } reply } && reply.Number == request.Number)
             {
                 Reply(from, reply);
             }
@@ -521,11 +525,15 @@ internal sealed class LeaderTransactions(
             Reply(from, new(request.Term, request.Transaction, request.Number, IsOver: true, null, null));
             return;
         }
+        else if (transaction.Stage is not Idle)
+        {
+            // A node sends a statement only after the last response. If this one is still wanted, the node repeats it.
+            return;
+        }
 
+        transaction.Move(new Waiting(request));
         transaction.Number = request.Number;
-        transaction.Request = request;
         transaction.RequestDeadline = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
-        transaction.Reply = null;
         if (!transaction.TryReserve(request.Statement is null ? 0 : WriteSize.Of([request.Statement])))
         {
             Answer(transaction, null, MemoryBudget.ExhaustedInTransaction, isOver: true);
@@ -641,14 +649,17 @@ internal sealed class LeaderTransactions(
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
         var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure);
-        (transaction.Request, transaction.Withheld, transaction.Reply) = (null, null, reply);
-        (transaction.Idle, transaction.Pause) = (
+        (transaction.IdleAt, transaction.Pause) = (
             runtime.Time.DeadlineAfter(limits.Idle),
             runtime.Time.DeadlineAfter(ConflictQueues.PauseMax)
         );
         if (isOver)
         {
             End(transaction, failure);
+        }
+        else
+        {
+            transaction.Move(new Idle(reply));
         }
 
         Reply(transaction.Origin, reply);
@@ -657,7 +668,7 @@ internal sealed class LeaderTransactions(
     /// <summary>Ends a transaction, and answers its request if it has one.</summary>
     private void Abort(LeaderTransaction transaction, Failure reason)
     {
-        if (transaction.Request is null)
+        if (transaction.Stage.Request is null)
         {
             End(transaction, reason);
         }
@@ -690,7 +701,7 @@ internal sealed class LeaderTransactions(
             transaction.IsLong
             && _byDatabase.GetValueOrDefault(transaction.Start.Database) is { } state
             && state.Turn == transaction
-            && state.Open.Exists(other => other != transaction && other.Request is not null)
+            && state.Open.Exists(other => other != transaction && other.Stage.Request is not null)
         );
 
     private void ExpireIfDue(LeaderTransaction transaction)
@@ -707,7 +718,7 @@ internal sealed class LeaderTransactions(
                 )
             );
         }
-        else if (transaction is { Request: not null, RequestDeadline.HasPassed: true })
+        else if (transaction is { Stage.Request: not null, RequestDeadline.HasPassed: true })
         {
             Answer(
                 transaction,
@@ -733,7 +744,7 @@ internal sealed class LeaderTransactions(
     }
 
     private Failure? FindTimeout(LeaderTransaction transaction) =>
-        limits.FindTimeout(transaction.Idle.HasPassed, transaction.AgeAt(runtime.Time), DurationOf(transaction.Start), () =>
+        limits.FindTimeout(transaction.IdleAt.HasPassed, transaction.AgeAt(runtime.Time), DurationOf(transaction.Start), () =>
             IsAwaited(transaction) || limits.IsCrowded(_all.Count, transaction.Memory.Bytes)
         );
 
@@ -746,10 +757,10 @@ internal sealed class LeaderTransactions(
 
     private void End(LeaderTransaction transaction, Failure? reason)
     {
-        transaction.IsOver = true;
+        (transaction.Stage as Executing)?.Execution.Cancel();
+        transaction.Move(new Ended());
         _all.Remove(transaction.Id);
         transaction.Memory.Dispose();
-        transaction.Execution?.Cancel();
         Leave(transaction);
         if (reason is not null)
         {
