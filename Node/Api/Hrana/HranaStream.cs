@@ -213,7 +213,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         var sql = statement.Statement.Sql;
-        var shape = new StatementShape(sql);
+        var (shape, transaction) = (new StatementShape(sql), _transaction);
         var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
         if (failure is null)
@@ -221,9 +221,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return new HranaOutcome(result, null);
         }
 
-        if (request.Key is not null && IsAutocommit && shape.Control?.Verb is TransactionVerb.Begin or TransactionVerb.Savepoint)
+        if (request.Key is not null && MovesBoundary(failure, shape, transaction))
         {
-            // The next statements would be committed with their own keys, and again in the transaction of an attempt that can begin it.
             Lose(failure, isReported: true);
         }
 
@@ -316,6 +315,17 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             ? new ReadOutcome.Failed(refusal)
             : described;
     }
+
+    /// <summary>
+    /// Whether an error makes a transaction begin or end elsewhere than the client's statements say: BEGIN has failed, OR ROLLBACK has
+    /// ended it, or a deferred foreign key has kept it open. A request with a key loses its transaction then. In another attempt, the same
+    /// statement may succeed, so the next ones would be committed twice: once in the transaction, and once under their own keys.
+    /// </summary>
+    /// <param name="transaction">The transaction before the statement, or null.</param>
+    private bool MovesBoundary(Failure failure, StatementShape statement, Transaction? transaction) =>
+        transaction is null
+            ? IsAutocommit && statement.Control?.Verb is TransactionVerb.Begin or TransactionVerb.Savepoint
+            : failure.Code == FailureCode.Constraint && (transaction.IsOver || statement.Control is not null);
 
     /// <summary>Sends a whole transaction as one write; see <see cref="SqlSession.FindWholeTransaction"/>.</summary>
     /// <returns>Null if it has failed without any effect.</returns>
@@ -469,10 +479,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private async Task<StepOutcome> SendAsync(Statement statement, HranaRequest request)
     {
         var outcome = await _transaction!.RunAsync(statement, backend.Timeout, request.Memory, request.Cancellation);
-        if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint } && request.Key is null)
+        if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint })
         {
-            // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode. Not if the request
-            // can be repeated: its next statements may be part of the transaction then, and would be committed twice.
+            // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode.
             Reset();
         }
         else if (outcome.IsOver)
@@ -605,11 +614,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             DropTransaction();
             _session.Ended(isFailedCommit: result is WriteResult.NotDone);
-        }
-        else if (request.Key is not null && result is WriteResult.NotDone { Failure: var violation })
-        {
-            // If a second COMMIT succeeded, a repetition would take the first for it, and commit the statements between them again.
-            Lose(violation, isReported: true);
         }
 
         return result switch
