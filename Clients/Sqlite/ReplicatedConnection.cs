@@ -418,18 +418,14 @@ internal sealed class ReplicatedConnection
         }
         catch (DistDbException e) when (e is { Code: "too_large", Outcome: DistDbOutcome.NotDone } && IsAutocommit && !statement.IsRead)
         {
-            // Nodes store the result of a single write for its repetition, and therefore limit it to 1 MiB. They do not in a transaction.
-            Query("BEGIN IMMEDIATE");
-            try
-            {
-                var reader = Send(statement);
-                Query("COMMIT");
-                return reader;
-            }
-            finally
-            {
-                RollBack();
-            }
+            // The readers of BEGIN and COMMIT hold nothing that must be disposed.
+            return ThreadPoolGrowth.Wait(
+                _connection.Session.Sql.RunAsTransactionAsync(
+                    () => Task.FromResult(Send(statement)),
+                    sql => Task.FromResult(Send(new(sql, []))),
+                    isFailure: _ => false
+                )
+            );
         }
     }
 

@@ -142,6 +142,32 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
         return null;
     }
 
+    /// <summary>
+    /// Has its owner execute a write again that has failed with <c>too_large</c> outside of a transaction. Nodes store the result of a
+    /// write with a key, and therefore limit it to 1 MiB. For a transaction, they store only the key.
+    /// </summary>
+    /// <param name="write">Executes the write.</param>
+    /// <param name="control">Executes a statement that begins or ends a transaction.</param>
+    /// <param name="isFailure">Recognizes a failure, if these functions do not throw it.</param>
+    /// <returns>The write's result, or the first failure. No transaction remains open.</returns>
+    public async Task<T> RunAsTransactionAsync<T>(Func<Task<T>> write, Func<string, Task<T>> control, Func<T, bool> isFailure)
+    {
+        try
+        {
+            var begun = await control("BEGIN IMMEDIATE").ConfigureAwait(false);
+            var written = isFailure(begun) ? begun : await write().ConfigureAwait(false);
+            var committed = isFailure(written) ? written : await control("COMMIT").ConfigureAwait(false);
+            return isFailure(committed) ? committed : written;
+        }
+        finally
+        {
+            if (!IsAutocommit)
+            {
+                await control("ROLLBACK").ConfigureAwait(false);
+            }
+        }
+    }
+
     /// <summary>A transaction has begun.</summary>
     /// <param name="begin">Its step.</param>
     /// <param name="withoutForeignKeys">Whether it has begun without foreign keys although the session enforces them.</param>

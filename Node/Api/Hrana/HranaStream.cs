@@ -656,28 +656,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         return await WriteAsync(write, request) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
-            WriteResult.NotDone { Failure.Code: FailureCode.TooLarge } when request.Key is not null => await RunAsTransactionAsync(
-                statement,
-                shape,
-                request
+            WriteResult.NotDone { Failure.Code: FailureCode.TooLarge } when request.Key is not null => await _session.RunAsTransactionAsync(
+                () => RunAsync(statement, shape, request),
+                sql => RunAsync(new(sql, StatementParameters.None), new(sql), request),
+                outcome => outcome.Failure is not null
             ),
             WriteResult.NotDone { Failure: var failure } => (null, failure),
             var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),
         };
-    }
-
-    /// <summary>Nodes store the result of a write with a key, and therefore limit it. For a transaction, they store only the key.</summary>
-    private async Task<(StatementResult? Result, Failure? Failure)> RunAsTransactionAsync(
-        Statement statement,
-        StatementShape shape,
-        HranaRequest request
-    )
-    {
-        var outcome = await BeginAsync(new(TransactionMode.Immediate), shape, request);
-        outcome = outcome.Failure is null ? await RunInTransactionAsync(statement, shape, request) : outcome;
-        var failure = outcome.Failure ?? (await CommitAsync(request)).Failure;
-        Reset();
-        return failure is null ? outcome : (null, failure);
     }
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
