@@ -90,7 +90,7 @@ internal sealed class InteractiveStatementExecutor(
             connection.SeedEntry(new(0, context.TimeMs, context.Seed), isRead ? ordinals.Read : ordinals.Write);
             if (!isRead)
             {
-                return RunInSavepoint(statement, isSchemaChange, rights, collectRows: !isLogged, out result);
+                return RunInSavepoint(statement, isSchemaChange, rights, isLogged, out result);
             }
 
             failure = RunLimited(statement, rights, collectRows: !isLogged, out result);
@@ -124,21 +124,22 @@ internal sealed class InteractiveStatementExecutor(
         Statement statement,
         bool isSchemaChange,
         WriteRights rights,
-        bool collectRows,
+        bool isLogged,
         out StatementResult? result
     )
     {
         var lastInsertId = connection.LastInsertId;
         var (mark, spilledPageCount) = (changes.Mark(), connection.SpilledPageCount);
         _savepoint.Run();
-        var failure = RunLimited(statement, rights, collectRows, out result);
+        var failure = RunLimited(statement, rights, collectRows: !isLogged, out result);
         if (failure is not null && connection.InTransaction && connection.HasChangedMuchSince(spilledPageCount))
         {
             // Not as a violated constraint: then clients of libSQL would assume ON CONFLICT ROLLBACK, and continue in autocommit mode.
+            // A statement from the log keeps its code, because nodes compare that, and what counts as much depends on their disks.
             connection.RunInternal("ROLLBACK");
             failure = failure with
             {
-                Code = failure.Code == FailureCode.Constraint ? FailureCode.SqlError : failure.Code,
+                Code = failure.Code == FailureCode.Constraint && !isLogged ? FailureCode.SqlError : failure.Code,
                 Detail = $"{failure.Detail.TrimEnd('.')}. The statement had written so much that the whole transaction was rolled back.",
             };
         }

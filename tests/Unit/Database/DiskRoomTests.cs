@@ -120,6 +120,25 @@ public sealed class DiskRoomTests : IDisposable
         WalBytes.Should().BeLessThan(MiB);
     }
 
+    /// <summary>Nodes vote with the digest of a failure, and a restore compares it, so it must not depend on their disks.</summary>
+    [Fact]
+    public void A_transaction_from_the_log_fails_in_the_same_way_on_a_larger_disk()
+    {
+        using var lane = new DiskScope(DiskUse.Essential);
+        using var larger = new TestDatabase();
+        larger.Do("CREATE TABLE t (b)");
+        var insert = Sql($"{Numbers} WHERE i < 120) INSERT INTO t (rowid, b) SELECT min(i, 119), zeroblob(100000) FROM n");
+
+        Replay(_database).Should().Be(Replay(larger)).And.Be(FailureCode.Constraint);
+
+        FailureCode Replay(TestDatabase database)
+        {
+            var commit = database.Transaction(insert) with { Interactive = new(Guid.NewGuid(), StartMs, 5) };
+            database.Writer.Begin(database.NextEntry());
+            return database.Writer.Apply(new(commit, default), 0, false).Should().BeOfType<WriteOutcome.Failed>().Subject.Failure.Code;
+        }
+    }
+
     [Fact]
     public void A_committed_write_that_does_not_fit_is_no_divergence_and_can_be_repeated()
     {
