@@ -156,11 +156,16 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
     [Theory]
     [InlineData("BEGIN IMMEDIATE")]
     [InlineData("BEGIN; SELECT count(*) FROM t; INSERT INTO t VALUES (1)")]
-    public void Write_lock_is_taken_when_SQLite_takes_it_and_other_writers_get_BUSY(string begin)
+    public Task Write_lock_is_taken_when_SQLite_takes_it_and_other_writers_get_BUSY(string begin) =>
+        shared.Cluster.WithinOneTermAsync(async _ => AssertWriteLock(await shared.Cluster.FindLeaderAsync(), begin));
+
+    private void AssertWriteLock(ProcessNode leader, string begin)
     {
-        using var holder = _file.Open();
+        // While others wait, the leader rightly ends the transaction of a follower that is silent for half a second.
+        using var file = new ReplicatedFile([leader]);
+        using var holder = file.Open();
         holder.Execute($"CREATE TABLE t (a); {begin}");
-        using var impatient = new ReplicatedFile(shared.Cluster.Nodes, "Command Timeout=2", _file.Database);
+        using var impatient = new ReplicatedFile(shared.Cluster.Nodes, "Command Timeout=2", file.Database);
         using var other = Retry(() => ReplicatedFile.Open(impatient.Path, "Default Timeout=1"));
 
         // On a busy machine, a node may not answer at all within this timeout.
@@ -172,6 +177,9 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
             ErrorOf(() => other.Execute("BEGIN; INSERT INTO t VALUES (2)")) is { SqliteErrorCode: not SQLITE_BUSY } e ? throw e : 0
         );
         holder.Execute("COMMIT;");
+
+        // The short timeout only served to get SQLITE_BUSY soon.
+        sqlite3_busy_timeout(other.Handle, 30_000);
         other.Execute("INSERT INTO t VALUES (2); COMMIT");
 
         static T Retry<T>(Func<T> call, int left = 10)
