@@ -33,7 +33,8 @@ internal sealed class ScenarioCluster : SimulatedCluster
         }
     }
 
-    public static ReplicationOptions Options { get; } =
+    /// <summary>New at each call, or tests that run at the same time would share the memory budget of transactions.</summary>
+    public static ReplicationOptions Options =>
         new()
         {
             Raft = new() { ElectionTimeoutTicksMin = 600, ElectionTimeoutTicksMax = 1000 },
