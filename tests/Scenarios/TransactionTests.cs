@@ -504,6 +504,36 @@ public sealed class TransactionTests
     }
 
     [ScenarioTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Nothing_rolls_back_a_commit_that_may_still_take_effect(bool isCancelled)
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        using var transaction = await BeginAsync(cluster[0], TransactionMode.Immediate);
+        await RunAsync(transaction, "INSERT INTO w(token) VALUES ('late')");
+        using var cancellation = new CancellationTokenSource();
+        var (delay, before) = (cluster.Network.Hold(letter => letter.To == 0), cluster[1].Monitor.View.LastLogIndex);
+        var commit = transaction.CommitAsync(TimeSpan.FromSeconds(1), cancellation.Token);
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.LastLogIndex > before, "the entry is at node 1");
+
+        transaction.TryRollBack(reason: null).Should().BeFalse();
+        if (isCancelled)
+        {
+            cancellation.Cancel();
+        }
+
+        await cluster.UntilAsync(() => commit.IsCompleted, "the wait has ended");
+        delay.Dispose();
+        transaction.Dispose();
+
+        transaction.Stage.Should().BeOfType<TransactionStage.Unknown>();
+        (await FailAsync(transaction, "SELECT 1")).Code.Should().Be(FailureCode.OutcomeUnknown);
+        Failed(await transaction.CommitAsync(_limit, default)).Code.Should().Be(FailureCode.OutcomeUnknown);
+        await cluster.SettleAsync();
+        (await cluster.TokensAsync(1)).Should().Equal("late");
+    }
+
+    [ScenarioTheory]
     [InlineData(0)]
     [InlineData(1)]
     public async Task Cancelled_transactions_leave_the_queue(int node)
