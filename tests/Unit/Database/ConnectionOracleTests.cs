@@ -30,7 +30,11 @@ public sealed class ConnectionOracleTests : IDisposable
     private RandomSql _sql = null!;
     private int _writeCount;
 
-    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 12, large: 300)];
+    /// <summary>Plain <c>dotnet test</c> runs the first three.</summary>
+    public static IEnumerable<TheoryDataRow<int>> Seeds =>
+        TestSize
+            .Seeds(small: 12, large: 300)
+            .Select((seed, i) => i < 3 ? new TheoryDataRow<int>(seed) : new(seed) { Traits = { ["Suite"] = ["search"] } });
 
     public void Dispose()
     {
@@ -41,7 +45,6 @@ public sealed class ConnectionOracleTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    [Trait("Suite", "search")]
     public void Content_depends_only_on_the_log(int seed)
     {
         _sql = new(_random = new(seed));
