@@ -24,14 +24,14 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
     /// <summary>The new counters of the client's connection; null if it has none, or they are unchanged.</summary>
     public SessionCounters? Counters { get; init; }
 
-    /// <summary>The transaction's node cannot be reached. It may have executed a commit before it failed.</summary>
+    /// <summary>The transaction's node cannot be reached. It may have executed a commit, of these steps or of earlier ones.</summary>
     /// <param name="why">A sentence for the client.</param>
     public static TransactionOutcome WithoutOwner(TransactionSteps steps, string why)
     {
-        var (code, state, advice) = steps.EndsWithCommit
-            ? (FailureCode.OutcomeUnknown, "unknown", "was committed or rolled back; check before you run it again")
-            : (FailureCode.TransactionLost, "rolled_back", "was rolled back, unless you sent its commit; run it again from the beginning");
-        return new(state, new(code, $"{why} The transaction {advice}."));
+        var (code, advice) = steps.EndsWithCommit
+            ? (FailureCode.OutcomeUnknown, "was committed or rolled back; check before you run it again")
+            : (FailureCode.TransactionLost, "was rolled back, unless you sent its commit; run it again from the beginning");
+        return new("unknown", new(code, $"{why} The transaction {advice}."));
     }
 }
 
@@ -107,8 +107,8 @@ internal sealed class TransactionService(
             ? (kept, steps with { Via = via is not null && seal.Read(via) is { } relay && relay.Id == id.Id ? relay.Node : topology.Self })
             : throw new RequestRejectedException(
                 FailureCode.NoSuchTransaction,
-                "The node no longer has this transaction: it ended a while ago, or the node was restarted "
-                    + "and the transaction was rolled back. Begin a new one."
+                "The node no longer has this transaction: it ended a while ago, or the node was restarted. "
+                    + "Unless you sent its commit, it was rolled back; begin a new one."
             );
 
     /// <summary>Waits for the transaction's earlier requests, and executes the steps of this one.</summary>

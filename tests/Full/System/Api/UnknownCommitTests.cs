@@ -26,7 +26,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     [Fact]
     public async Task JSON_requests_get_the_state_unknown()
     {
-        var (_, path) = await CommitInDoubtAsync(
+        var (owner, path) = await CommitInDoubtAsync(
             async (leader, insert) =>
             {
                 var begun = await leader.PostAsync("/transactions", $$"""{"statements":[{"query":"{{insert}}"}]}""");
@@ -50,6 +50,13 @@ public sealed class UnknownCommitTests : IAsyncLifetime
         }
 
         answers.Should().AllBe("504 outcome_unknown unknown");
+
+        owner.Kill();
+        foreach (var body in bodies)
+        {
+            var answer = await _cluster.Nodes.Single(node => node != owner).PostAsync(path, body);
+            answer.Json.GetProperty("state").GetString().Should().Be("unknown", "only the owner knows whether it has got a commit");
+        }
     }
 
     [Fact]
