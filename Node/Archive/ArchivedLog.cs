@@ -148,14 +148,21 @@ internal sealed class ArchivedLog
     {
         foreach (var piece in pieces.Where(_searched.Add))
         {
-            using var entries = Read(piece, piece.First).GetEnumerator();
+            using var entries = ReadOverruled(piece).GetEnumerator();
             while (TryMoveNext(piece, entries))
             {
-                if (entries.Current.Overruled is not null)
-                {
-                    _overruled[entries.Current.Entry.Index] = entries.Current;
-                }
+                _overruled[entries.Current.Entry.Index] = entries.Current;
             }
+        }
+    }
+
+    /// <summary>Reads only the marked entries, so that damage in others hides none of them.</summary>
+    private IEnumerable<ArchivedEntry> ReadOverruled(ArchiveSegment piece)
+    {
+        using var connection = PlainSqlite.Open(_downloads.Require(piece), SqliteOpenMode.ReadOnly);
+        foreach (var index in PlainSqlite.Read(connection, "SELECT idx FROM entries WHERE overruled IS NOT NULL", row => row.GetInt64(0)))
+        {
+            yield return Read(piece, new(index)).First();
         }
     }
 

@@ -449,6 +449,8 @@ public sealed class PointInTimeTests : IDisposable
         using var outvoted = OpenArchive("outvoted", node: 1);
         outvoted.Sweep(isLast: true);
 
+        // The mark must also be found behind a damaged entry.
+        Scalar(ArchiveSegment.List(Place("archive")).Single().Path, $"UPDATE entries SET checksum = 0 WHERE idx = {disputed - 1}");
         Refusal(backup, PointInTimeTarget.Last, "archive", "outvoted")
             .Should()
             .StartWith($"The nodes have overruled their leader in entry {disputed}, and its result here is not theirs.");
