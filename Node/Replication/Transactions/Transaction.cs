@@ -682,7 +682,7 @@ internal sealed class Transaction(
                     Interlocked.MemoryBarrier();
                     if (IsOver)
                     {
-                        // The transaction ended before Dispose could see the leader.
+                        // The transaction ended before Move could see the leader.
                         return new(null, Loss ?? Lost(), IsOver: true);
                     }
 
