@@ -26,7 +26,7 @@ internal sealed record FileHealth
     /// <summary>The folder to which the bad file was moved; null if it is still in place, or there was none.</summary>
     public string? QuarantineFolder { get; private init; }
 
-    /// <summary>For the missing cluster's file, an entry that its copy must include: clients have seen it, or the log begins there.</summary>
+    /// <summary>An entry that the copy of the cluster's file must include: clients have seen it, or the log begins there.</summary>
     public LogIndex MinIndex { get; private init; }
 
     /// <summary>The log entry that has a different effect here than its leader recorded, until the voters decide; otherwise null.</summary>

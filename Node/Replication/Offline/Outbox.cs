@@ -147,7 +147,7 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Forgets what was seen of dropped databases. Called regularly; it does not wait while another thread uses the disk.</summary>
+    /// <summary>Forgets what was seen of dropped databases. Called regularly; it never waits for the disk.</summary>
     /// <param name="names">The existing databases. The same instance means that none has changed.</param>
     public void ForgetDropped(IReadOnlySet<string> names)
     {
