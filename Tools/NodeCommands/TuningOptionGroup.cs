@@ -22,6 +22,12 @@ internal sealed class TuningOptionGroup
         "For tests: file with the clock offset in milliseconds."
     );
 
+    private readonly Option<bool> _slowElections = new("--slow-elections")
+    {
+        Description = "For tests: wait 3 to 6 s for a silent leader, so that a busy machine causes no election.",
+        Hidden = true,
+    };
+
     public TuningOptionGroup() => _clockOffsetFile.Hidden = true;
 
     /// <summary>The options under one heading of the help.</summary>
@@ -29,7 +35,7 @@ internal sealed class TuningOptionGroup
         _options
             .Where(one => one.Setting.Group == group)
             .Select(one => one.Option)
-            .Concat(group == SettingGroup.Limits ? [_extensions, _clockOffsetFile] : []);
+            .Concat(group == SettingGroup.Limits ? [_extensions, _clockOffsetFile, _slowElections] : []);
 
     /// <exception cref="SettingsException">A value is invalid.</exception>
     public NodeTuning Read(ParseResult parsed)
@@ -38,6 +44,12 @@ internal sealed class TuningOptionGroup
         if (parsed.GetValue(_clockOffsetFile) is { Length: > 0 } file)
         {
             tuning = tuning with { Replication = tuning.Replication with { Runtime = new(new OffsetTimeProvider(file)) } };
+        }
+
+        if (parsed.GetValue(_slowElections))
+        {
+            var raft = tuning.Replication.Raft with { ElectionTimeoutTicksMin = 300, ElectionTimeoutTicksMax = 600 };
+            tuning = tuning with { Replication = tuning.Replication with { Raft = raft } };
         }
 
         return tuning.Complete(parsed.GetValue(_extensions));

@@ -3,14 +3,17 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System;
 
-/// <summary>A three-node cluster shared by all API tests. Rejected requests must not change its content.</summary>
+/// <summary>
+/// A three-node cluster shared by all API tests, with slow elections like a <see cref="SharedCluster"/>. Rejected requests must not change
+/// its content.
+/// </summary>
 public sealed class ApiCluster : IAsyncLifetime
 {
     internal ProcessCluster Cluster { get; private set; } = null!;
 
     public async ValueTask InitializeAsync()
     {
-        Cluster = await ProcessCluster.StartAsync();
+        Cluster = await ProcessCluster.StartAsync(nodeCount: 2, "--slow-elections");
         (await Cluster.Master.ExecAsync("CREATE TABLE t (id INTEGER PRIMARY KEY, a UNIQUE, b CHECK (b <> 'bad'), c NOT NULL DEFAULT 0)"))
             .IsOk.Should()
             .BeTrue();

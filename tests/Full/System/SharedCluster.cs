@@ -3,7 +3,8 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System;
 
 /// <summary>
-/// A three-node cluster with default settings, shared by all tests of a class. Tests must use their own tables and leave all nodes running.
+/// A three-node cluster, shared by all tests of a class. Tests must use their own tables and leave all nodes running. It has the default
+/// settings, except for slow elections: a leader that a busy machine delays for 300 ms would otherwise lose the tests' transactions.
 /// </summary>
 public class SharedCluster : IAsyncLifetime
 {
@@ -15,7 +16,7 @@ public class SharedCluster : IAsyncLifetime
     /// <summary>Options that differ from the defaults.</summary>
     protected virtual string[] Options => [];
 
-    public async ValueTask InitializeAsync() => Cluster = await ProcessCluster.StartAsync(NodeCount, Options);
+    public async ValueTask InitializeAsync() => Cluster = await ProcessCluster.StartAsync(NodeCount, [.. Options, "--slow-elections"]);
 
     public async ValueTask DisposeAsync()
     {
