@@ -48,6 +48,26 @@ public sealed class DatabaseMoveTests
         await TenantCluster.RequireHealedAsync(target, "b", 3);
     }
 
+    [Scenario]
+    public async Task Lagging_node_does_not_send_a_strong_read_after_an_earlier_database_of_that_name()
+    {
+        await using var source = await TenantCluster.StartAsync();
+        await using var target = await ScenarioCluster.FormAsync(null, size: 1);
+        var id = await FenceAsync(source, target);
+        Done(await StepAsync(source, id, MoveStep.Commit));
+        Done(await DeleteAsync(source, id));
+        await source.SettleAsync();
+        var late = source.Network.Hold(letter => letter.To == 2);
+        Done(await StepAsync(source, id, MoveStep.Forget));
+        await TenantCluster.CreateAsync(source, "b");
+
+        var query = ScenarioCluster.Sql("SELECT n FROM t");
+        var read = source[2].Reads.QueryAsync("b", query, new(IsStrong: true), new(_limit) { Caller = _client }, default);
+        late.Release();
+
+        (await read).Should().BeOfType<QueryResult.Done>();
+    }
+
     [ScenarioTheory]
     [InlineData(1, false)]
     [InlineData(2, false)]

@@ -37,7 +37,8 @@ internal sealed class ReadService(
             return await QueryAsync(database, statement, consistency, limits, read: null, cancellationToken);
         }
 
-        if (authority.Check(limits.Caller, database, limits.AsOf) is { } refusal)
+        // A move is checked after the wait. If this node lags, it may know only the move of an earlier database with this name.
+        if (authority.Check(limits.Caller, database, limits.AsOf) is { Code: not (FailureCode.Moved or FailureCode.Moving) } refusal)
         {
             return new QueryResult.NotDone(refusal);
         }
@@ -77,7 +78,8 @@ internal sealed class ReadService(
         read?.WaitsFor = "its node to catch up";
         var started = time.GetTimestamp();
         var deadline = time.DeadlineAfter(limits.Time);
-        if (await barrier.WaitAsync(database, consistency, deadline, cancellationToken) is { } failure)
+        var behind = await barrier.WaitAsync(database, consistency, deadline, cancellationToken);
+        if ((behind ?? (limits.Caller.Client is null ? null : authority.CheckMove(database))) is { } failure)
         {
             return new QueryResult.NotDone(failure);
         }
