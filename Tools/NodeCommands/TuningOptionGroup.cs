@@ -24,7 +24,7 @@ internal sealed class TuningOptionGroup
 
     private readonly Option<bool> _slowElections = new("--slow-elections")
     {
-        Description = "For tests: wait 3 to 6 s for a silent leader, so that a busy machine causes no election.",
+        Description = "For tests: wait ten times as long for a silent leader, so that a busy machine causes no election.",
         Hidden = true,
     };
 

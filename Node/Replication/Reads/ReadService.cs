@@ -37,8 +37,7 @@ internal sealed class ReadService(
             return await QueryAsync(database, statement, consistency, limits, read: null, cancellationToken);
         }
 
-        // A move is checked after the wait. If this node lags, it may know only the move of an earlier database with this name.
-        if (authority.Check(limits.Caller, database, limits.AsOf) is { Code: not (FailureCode.Moved or FailureCode.Moving) } refusal)
+        if (authority.CheckBeforeWait(limits.Caller, database, limits.AsOf) is { } refusal)
         {
             return new QueryResult.NotDone(refusal);
         }
@@ -79,7 +78,7 @@ internal sealed class ReadService(
         var started = time.GetTimestamp();
         var deadline = time.DeadlineAfter(limits.Time);
         var behind = await barrier.WaitAsync(database, consistency, deadline, cancellationToken);
-        if ((behind ?? (limits.Caller.Client is null ? null : authority.CheckMove(database))) is { } failure)
+        if ((behind ?? authority.Check(limits.Caller, database, limits.AsOf)) is { } failure)
         {
             return new QueryResult.NotDone(failure);
         }

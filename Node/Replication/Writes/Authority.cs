@@ -62,6 +62,13 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     public Failure? Check(Caller caller, string? database = null, long? asOf = null) =>
         CheckToken(caller, database) ?? (caller.Client is null ? null : CheckMove(database)) ?? CheckCreation(database, asOf);
 
+    /// <summary>
+    /// Like <see cref="Check(Caller, string?, long?)"/>, for a read that has not waited for this node yet. It ignores moves: a node that
+    /// lags may know only the move of an earlier database with this name.
+    /// </summary>
+    public Failure? CheckBeforeWait(Caller caller, string database, long? asOf) =>
+        CheckToken(caller, database) ?? CheckCreation(database, asOf);
+
     /// <summary>Ends some work as soon as its caller is no longer accepted, until <see cref="Forget"/>.</summary>
     public void Watch(IWatched work) => _watched.TryAdd(work, 0);
 
