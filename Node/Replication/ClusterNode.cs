@@ -106,7 +106,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, runtime);
         Loader = new(options.Writes.ResendInterval, databases, pending, applied, Writes, _sqlite, availability, runtime, logger);
         Templates = new(TransferFolder, databases, applied, Barrier, Writes, Backups, Loader, availability, runtime);
-        Moves = new(options.RequestTimeout, databases, applied, replica.Pinner, Barrier, Writes, Transactions, Loader, runtime);
+        Moves = new(options.RequestTimeout, databases, applied, Authority, replica.Pinner, Barrier, Writes, Transactions, Loader, runtime);
 
         // Status
         var progress = new ReplicaProgress(

@@ -9,6 +9,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transfers;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Changes;
@@ -34,6 +35,7 @@ internal static class ChangesEndpoint
         HttpContext context,
         ClusterTopology topology,
         Authority authority,
+        DatabaseMoves moves,
         ChangeReader changes,
         OfflineService offline,
         Gates gates,
@@ -49,7 +51,7 @@ internal static class ChangesEndpoint
         {
             var request = ChangesRequest.Read(context.Request);
             ClientAccess.Of(context).Require(request.Database);
-            await new Follower(context, topology, authority, changes, offline, budget, request, end.Token).RunAsync();
+            await new Follower(context, topology, authority, moves, changes, offline, budget, request, end.Token).RunAsync();
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
         {
@@ -61,6 +63,7 @@ internal static class ChangesEndpoint
         HttpContext context,
         ClusterTopology topology,
         Authority authority,
+        DatabaseMoves moves,
         ChangeReader changes,
         OfflineService offline,
         MemoryBudget budget,
@@ -98,7 +101,9 @@ internal static class ChangesEndpoint
         private async Task<bool> BeginAsync()
         {
             var isFromNow = request.From is null;
-            if ((await changes.AdmitAsync(_database, end) ?? authority.CheckMove(_database)) is { } refusal)
+            if (
+                (await changes.AdmitAsync(_database, end) ?? await moves.FindRefusalAsync(_database, passesFence: true, end)) is { } refusal
+            )
             {
                 await Problem.AnswerAsync(context, refusal);
                 return false;

@@ -15,6 +15,7 @@ namespace DistDb.Node.Api.Query;
 internal sealed class WriteRequests(
     RequestTimeouts timeouts,
     Authority authority,
+    DatabaseMoves moves,
     OfflineService offline,
     TemplateCopies templates,
     WriteService writes,
@@ -87,7 +88,7 @@ internal sealed class WriteRequests(
         if (request.IsDetached)
         {
             // The leader rejects it too, but a client that does not wait would never learn that all its writes are dropped.
-            if (write.Operation is null && authority.CheckMove(write.Database, passesFence: false) is { } moving)
+            if (write.Operation is null && await moves.FindRefusalAsync(write.Database, passesFence: false, cancellation) is { } moving)
             {
                 return QueryOutcome.Fail(moving);
             }

@@ -19,6 +19,7 @@ internal sealed class DatabaseMoves(
     TimeSpan requestTimeout,
     DatabaseSet databases,
     AppliedState applied,
+    Authority authority,
     ContentPinner pinner,
     ReadBarrier barrier,
     WriteService writer,
@@ -27,6 +28,11 @@ internal sealed class DatabaseMoves(
     NodeRuntime runtime
 )
 {
+    /// <summary>
+    /// Enough for a node that is connected. The clients of one that is cut off should soon get the address that it knows.
+    /// </summary>
+    private static readonly TimeSpan _catchUpMax = TimeSpan.FromSeconds(1);
+
     /// <summary>Reads the move of a database, with all steps that any node has acknowledged.</summary>
     /// <returns>The move or null, and whether the cluster has the database's file; or why that is unknown.</returns>
     public async Task<(DatabaseMove? Move, bool Exists, Failure? Failure)> ReadAsync(string name, CancellationToken cancellationToken)
@@ -34,6 +40,22 @@ internal sealed class DatabaseMoves(
         var deadline = runtime.Time.DeadlineAfter(requestTimeout);
         var failure = await barrier.WaitAsync(DatabaseName.Cluster, new(IsStrong: true), deadline, cancellationToken);
         return (applied.Rules.Moves.GetValueOrDefault(name), databases.Names.Contains(name), failure);
+    }
+
+    /// <summary>
+    /// Like <see cref="Authority.CheckMove"/>, for a request that does not wait for other nodes. Before it refuses, it catches up if it
+    /// can: a node that lags may know only a move that was cancelled since, or that of an earlier database with this name.
+    /// </summary>
+    public async ValueTask<Failure?> FindRefusalAsync(string name, bool passesFence, CancellationToken cancellationToken)
+    {
+        if (authority.CheckMove(name, passesFence) is null)
+        {
+            return null;
+        }
+
+        // Without a majority, the last known state is the best answer.
+        _ = await barrier.WaitAsync(DatabaseName.Cluster, new(IsStrong: true), runtime.Time.DeadlineAfter(_catchUpMax), cancellationToken);
+        return authority.CheckMove(name, passesFence);
     }
 
     /// <summary>Stops the writes of clients to a database.</summary>
