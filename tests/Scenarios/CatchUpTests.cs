@@ -120,6 +120,20 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    public async Task A_follower_asks_the_sender_of_its_snapshot_for_the_databases_first()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        await cluster.ElectAsync(1);
+        cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotOffer });
+
+        await cluster.StartAsync(2);
+
+        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady, "it has its copies", TimeSpan.FromSeconds(1.5));
+    }
+
+    [Scenario]
     public async Task One_of_five_voters_that_fetches_its_copies_first_does_not_wait_for_a_donor_that_hangs()
     {
         await using var cluster = await StartAsync(size: 5);

@@ -75,9 +75,6 @@ internal sealed class CopyRequests(
         lock (_lock)
         {
             deferral.OnLacksEntries(baseIndex);
-
-            // The majority may need this node before its deferred copies have arrived. Only the leader is known to be alive.
-            turns.Prefer(leader);
             if (_arrived.ContainsKey(DatabaseName.Cluster) || time.GetTickMs() < _pausedUntilMs)
             {
                 return;
@@ -127,6 +124,7 @@ internal sealed class CopyRequests(
             isNew = _arrived.TryAdd(snapshot.Database, snapshot);
             _busyAtMs = time.GetTickMs();
             turns.End(endsRound: snapshot.IsOfCluster);
+            turns.OnDelivered(snapshot.From);
             deferral.OnProgress();
         }
 
@@ -149,7 +147,6 @@ internal sealed class CopyRequests(
             {
                 Forget();
                 deferral.OnInstalled();
-                turns.Prefer(null);
             }
 
             if (isInstalled)

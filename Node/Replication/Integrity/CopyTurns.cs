@@ -28,11 +28,13 @@ internal sealed partial class CopyTurns(
     private const long AvoidedMs = 10_000;
 
     private readonly Dictionary<string, (IReadOnlyList<NodeId> Peers, long SinceMs)> _avoided = [];
-    private readonly Dictionary<NodeId, long> _silentAtMs = [];
+
+    // Lower is asked sooner: first the peer that has sent a file last, and last the one that was silent last. Others have 0.
+    private readonly Dictionary<NodeId, long> _ranks = [];
+    private long _rankCount;
 
     // The files whose turn has not come yet in this round.
     private Queue<string> _round = [];
-    private NodeId? _preferred;
 
     /// <summary>The running turn, or null.</summary>
     public CopyTurn? Current { get; private set; }
@@ -41,15 +43,11 @@ internal sealed partial class CopyTurns(
     /// <param name="endsRound">Whether the order of the other files must be decided again.</param>
     public void End(bool endsRound = false) => (Current, _round) = (null, endsRound ? [] : _round);
 
-    /// <summary>Asks a peer first from now on, and gives up the running turn for that; null to prefer none.</summary>
-    public void Prefer(NodeId? peer)
-    {
-        if (peer != _preferred)
-        {
-            _preferred = peer;
-            End(endsRound: true);
-        }
-    }
+    /// <summary>
+    /// Asks a peer first from now on, because it has just sent a file. A machine that has lost its power still looks connected, and asking
+    /// it would cost a whole turn.
+    /// </summary>
+    public void OnDelivered(NodeId peer) => _ranks[peer] = -++_rankCount;
 
     /// <summary>Does not ask some peers for a file for a while. It replaces the peers of an earlier call.</summary>
     public void Avoid(string name, IReadOnlyList<NodeId> peers)
@@ -74,7 +72,7 @@ internal sealed partial class CopyTurns(
         directory
             .Peers.Where(peer => reports.IsTrusted(peer, name))
             .Except(_avoided.TryGetValue(name, out var avoided) && IsRecent(avoided.SinceMs) ? avoided.Peers : [])
-            .OrderBy(peer => (!directory.Membership.IsVoter(peer), peer != _preferred, SilentAtMs(peer), peer.Value));
+            .OrderBy(peer => (!directory.Membership.IsVoter(peer), _ranks.GetValueOrDefault(peer), peer.Value));
 
     /// <summary>Continues the running turn, with the next donor if nothing arrives, or begins the next file's.</summary>
     /// <param name="isArriving">Whether a snapshot is arriving.</param>
@@ -96,8 +94,6 @@ internal sealed partial class CopyTurns(
         Current = next;
     }
 
-    private long SilentAtMs(NodeId peer) => _silentAtMs.GetValueOrDefault(peer, long.MinValue);
-
     private bool IsRecent(long sinceMs) => time.GetTickMs() - sinceMs < AvoidedMs;
 
     private CopyTurn? Continue(CopyTurn turn, bool isArriving)
@@ -108,7 +104,7 @@ internal sealed partial class CopyTurns(
             return isArriving ? turn with { SinceMs = now } : turn;
         }
 
-        _silentAtMs[turn.Donor] = now;
+        _ranks[turn.Donor] = ++_rankCount;
         return Begin(turn.Name, [.. turn.Asked, turn.Donor]);
     }
 
