@@ -238,8 +238,8 @@ internal sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Call this after a snapshot replaced the owner's state. The log on disk must then contain only the snapshot's position (or, if the
-    /// log contained that very entry, also the entries after it). Call it between <see cref="Advance"/> and the next input.
+    /// Call this after a snapshot replaced the owner's state. The log on disk must then have the snapshot's entry or begin just after it,
+    /// and has later entries only if it had that very entry before. Call it between <see cref="Advance"/> and the next input.
     /// <para>When the sender created the snapshot, its term must not have been later than the term that this node has on disk. Otherwise
     /// the leader that this node still follows may never have had those entries, and this node would append that leader's entries after
     /// them.</para>

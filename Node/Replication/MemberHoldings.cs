@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -10,6 +11,8 @@ namespace DistDb.Node.Replication;
 
 /// <summary>Which entries and databases the members have, and so which entries they no longer need (ADR 44). Thread safe.</summary>
 internal sealed class MemberHoldings(
+    bool isReadReplica,
+    IPeerTransport transport,
     RaftStorage log,
     RaftLoop raft,
     DatabaseSet databases,
@@ -40,9 +43,34 @@ internal sealed class MemberHoldings(
         return new(Math.Max(ofMajority, voters.Min(voter => voter?.Committed.Value ?? 0)));
     }
 
-    /// <summary>The same for the current voters; null if this node is none of them.</summary>
-    public LogIndex? FindDispensable(bool trustsCopies) =>
-        directory.Membership is var members && members.IsVoter(directory.Self)
-            ? FindDispensable([.. members.Voters.Select(voter => voter == directory.Self ? Own : reports.HoldingsOf(voter))], trustsCopies)
-            : null;
+    /// <summary>
+    /// The same for the current voters; null on a read replica, which never leads, and may not reach a majority. A learner counts as a
+    /// voter, because it will be one.
+    /// </summary>
+    public LogIndex? FindDispensable(bool trustsCopies) => isReadReplica ? null : FindDispensableByVoters(trustsCopies);
+
+    /// <summary>
+    /// The entry after which a peer's log must begin when it installs a snapshot from this node. To skip an entry is to delete it, so the
+    /// same rule applies as to this node's log.
+    /// </summary>
+    /// <param name="peer">The receiver.</param>
+    /// <param name="index">The snapshot's entry.</param>
+    /// <returns>At most the snapshot's entry; null if this node may have deleted entries that the peer must keep.</returns>
+    public LogIndex? FindBaseFor(NodeId peer, LogIndex index)
+    {
+        // A node of release 0.4 cannot take entries.
+        if (transport.IdentityOf(peer) is { IsReadReplica: true } or { Protocol: < ProtocolVersion.RowHashes })
+        {
+            return index;
+        }
+
+        // After a start, this node has no reports yet. But what it has deleted was dispensable, unless it is a read replica.
+        var (dispensable, deleted) = (FindDispensableByVoters(trustsCopies: true), log.BaseIndex);
+        return isReadReplica && deleted > dispensable ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
+    }
+
+    private LogIndex FindDispensableByVoters(bool trustsCopies) =>
+        directory.Membership.Voters.Select(voter => voter == directory.Self ? Own : reports.HoldingsOf(voter)).ToList() is [_, ..] voters
+            ? FindDispensable(voters, trustsCopies)
+            : LogIndex.Zero;
 }

@@ -155,7 +155,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Health,
                 Receiver,
                 new CopyTurns(Health, Directory, Reports, time, logger),
-                new SnapshotDeferral(Id, cluster.IsReadReplica, Directory, Reports, time),
+                new SnapshotDeferral(cluster.IsReadReplica, time),
                 Scheduler.Install,
                 time
             );
@@ -189,12 +189,14 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Verifier.Finished += verdicts.OnVerified;
             Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, Repair, time, logger);
             RepairReporter = new(Health, Requests, Divergences, logger);
+            Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies);
             var source = new SnapshotSource(
                 Databases,
+                Log,
                 (name, minIndex) => Pinner.PinAsync(name, minIndex, CancellationToken.None),
                 verdicts.OriginOfCopy,
                 (name, reason) => Repair.Condemn(new(reason, name)),
-                Log.TermAt,
+                Holdings.FindBaseFor,
                 () => Raft.Leadership.Term
             );
             _sender = new(source, transport.Send, LogSnapshotProblem, runtime, instruments);
@@ -202,7 +204,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
             // The leader's writes
             var clock = new EntryClock(Id, Directory, transport, time);
-            Holdings = new(Log, Raft, Databases, Directory, Reports, Copies);
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
             var transactions = new LeaderTransactions(

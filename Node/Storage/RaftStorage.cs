@@ -223,7 +223,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     {
         if (index >= BaseIndex)
         {
-            Rebase(index, term, keepsTail: index <= LastIndex && TermAt(index) == term, membership);
+            Rebase(index, term, keepsTail: Holds(index, term), membership);
         }
     }
 
@@ -356,6 +356,22 @@ internal sealed class RaftStorage : ILogStore, IDisposable
                 return false;
             }
         }
+    }
+
+    /// <summary>Whether the log has an entry, or begins just after it.</summary>
+    public bool Holds(LogIndex index, Term term) => index >= BaseIndex && index <= LastIndex && TermAt(index) == term;
+
+    /// <summary>The size of the data of the entries after one index, up to another.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The log lacks some of them.</exception>
+    public long CountBytes(LogIndex after, LogIndex last)
+    {
+        var bytes = 0L;
+        for (var index = after.Next; index <= last; index = index.Next)
+        {
+            bytes += Locate(index).Length;
+        }
+
+        return bytes;
     }
 
     public Term TermAt(LogIndex index)

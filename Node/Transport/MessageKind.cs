@@ -40,6 +40,7 @@ internal enum MessageKind : byte
     ComparisonEnd = 35,
     VerificationRequest = 36,
     VerificationNotice = 37,
+    SnapshotOfferWithEntries = 38,
     MembershipRequest = 40,
     MembershipRefused = 41,
 }

@@ -129,6 +129,15 @@ internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, 
     /// <summary>With the cluster's file: for each file, the last entry up to the snapshot's that has changed it.</summary>
     public IReadOnlyDictionary<string, long> Positions { get; init; } = new Dictionary<string, long>();
 
+    /// <summary>With the cluster's file: the size of the log entries whose chunks follow the file's; 0 if there are none.</summary>
+    public long EntryBytes { get; init; }
+
+    /// <summary>The size of the file and the entries.</summary>
+    public long TotalBytes => ByteCount + EntryBytes;
+
+    /// <inheritdoc/>
+    public override int Protocol => EntryBytes == 0 ? ProtocolVersion.First : ProtocolVersion.RowHashes;
+
     /// <inheritdoc/>
     public override bool IsBulky => Positions.Count > 0;
 

@@ -46,6 +46,7 @@ namespace DistDb.Node.Transport;
 /// 35 ComparisonEnd          index
 /// 36 VerificationRequest    after
 /// 37 VerificationNotice     result:bytes
+/// 38 SnapshotOfferWithEntries  as 25, then entry-bytes
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address] caller
 /// 41 MembershipRefused      number failure
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
@@ -117,7 +118,7 @@ internal static class PeerMessageCodec
                 writer.WriteText(m.Database);
                 break;
             case SnapshotOffer m:
-                writer.WriteByte((byte)MessageKind.SnapshotOffer);
+                writer.WriteByte((byte)(m.EntryBytes == 0 ? MessageKind.SnapshotOffer : MessageKind.SnapshotOfferWithEntries));
                 writer.WriteFixed64(m.Id);
                 writer.WriteText(m.Database);
                 writer.WriteSigned(m.Index.Value);
@@ -130,6 +131,11 @@ internal static class PeerMessageCodec
                 {
                     writer.WriteText(name);
                     writer.WriteSigned(position);
+                }
+
+                if (m.EntryBytes != 0)
+                {
+                    writer.WriteSigned(m.EntryBytes);
                 }
 
                 break;
@@ -237,7 +243,7 @@ internal static class PeerMessageCodec
 
     /// <summary>Whether an incomplete frame begins with a <see cref="SnapshotOffer"/> or <see cref="SnapshotChunk"/>.</summary>
     public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) =>
-        frame is [(byte)MessageKind.SnapshotOffer or (byte)MessageKind.SnapshotChunk, ..];
+        frame is [(byte)MessageKind.SnapshotOffer or (byte)MessageKind.SnapshotOfferWithEntries or (byte)MessageKind.SnapshotChunk, ..];
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
@@ -559,20 +565,19 @@ internal static class PeerMessageCodec
                 };
             case MessageKind.SnapshotRequest:
                 return new SnapshotRequest(ReadIndex(ref reader), reader.ReadText());
-            case MessageKind.SnapshotOffer:
+            case MessageKind.SnapshotOffer or MessageKind.SnapshotOfferWithEntries:
                 return new SnapshotOffer(
                     reader.ReadFixed64(),
                     reader.ReadText(),
                     ReadIndex(ref reader),
                     new(reader.ReadSigned()),
                     new(reader.ReadSigned()),
-                    reader.ReadSigned() is var byteCount and > 0 and <= FileBytesMax
-                        ? byteCount
-                        : throw new InvalidDataException("Invalid size of a snapshot.")
+                    ReadSnapshotBytes(ref reader)
                 )
                 {
                     Origin = reader.ReadFixed64(),
                     Positions = ReadPositions(ref reader),
+                    EntryBytes = kind == MessageKind.SnapshotOffer ? 0 : ReadSnapshotBytes(ref reader),
                 };
             case MessageKind.SnapshotChunkRequest:
                 return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
@@ -831,4 +836,9 @@ internal static class PeerMessageCodec
 
         return positions;
     }
+
+    private static long ReadSnapshotBytes(ref WireReader reader) =>
+        reader.ReadSigned() is var count and > 0 and <= FileBytesMax
+            ? count
+            : throw new InvalidDataException("Invalid size of a snapshot.");
 }

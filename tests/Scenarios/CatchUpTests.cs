@@ -134,25 +134,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
-    public async Task One_of_five_voters_that_fetches_its_copies_first_does_not_wait_for_a_donor_that_hangs()
-    {
-        await using var cluster = await StartAsync(size: 5);
-        await Task.WhenAll(cluster.StopAsync(3), cluster.StopAsync(4));
-        await OutrunAsync(cluster);
-        await cluster.ElectAsync(2);
-        cluster.Network.Drop(letter => letter is { From: 0, Message: SnapshotOffer });
-
-        await cluster.StartAsync(4);
-
-        await cluster.UntilAsync(
-            () => cluster[4].Monitor.View.AppliedIndex >= cluster[2].Monitor.View.FirstLogIndex,
-            "it follows the log",
-            TimeSpan.FromSeconds(1)
-        );
-    }
-
-    [Scenario]
-    public async Task The_leader_keeps_its_log_while_another_node_sends_the_copy_that_is_fetched_first()
+    public async Task The_log_is_kept_while_a_node_that_no_longer_leads_sends_a_copy()
     {
         await using var cluster = await StartAsync(size: 5);
         await DoAsync(cluster, 0, "a", "CREATE TABLE filler AS SELECT zeroblob(12000000)");
@@ -277,26 +259,40 @@ public sealed class CatchUpTests
         await RequireHealedAsync(cluster, "a", 100);
     }
 
-    [Scenario]
-    public async Task Only_one_of_five_voters_at_a_time_follows_the_log_without_its_databases()
+    [ScenarioTheory]
+    [InlineData(1, false)]
+    [InlineData(3, false)]
+    [InlineData(4, false)]
+    [InlineData(4, true)]
+    public async Task Five_voters_lose_nothing_with_the_two_nodes_that_have_applied_the_last_writes(int nextLeader, bool restarts)
     {
         await using var cluster = await StartAsync(size: 5);
         await Task.WhenAll(cluster.StopAsync(3), cluster.StopAsync(4));
         await OutrunAsync(cluster);
-        var offers = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
-        await cluster.StartAsync(3);
-        await cluster.UntilAsync(() => cluster[3].Monitor.View.Repair is not null, "node 3 has waited for its copies in vain");
-        await cluster.CrashAsync(1);
-        await WriteAsync(cluster, 0, "a", count: 20);
+        var copies = cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
 
-        await cluster.StartAsync(4);
-        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+        // Each of two nodes begins to follow the log without its file, and takes the place of one that has the file.
+        foreach (var (lagging, leaving) in new[] { (3, 1), (4, 2) })
+        {
+            await cluster.StartAsync(lagging);
+            await cluster.UntilAsync(() => cluster[lagging].Monitor.View.Repair is not null, "it follows the log without its copies");
+            await cluster.CrashAsync(leaving);
+            await DoAsync(cluster, 0, "a", $"CREATE TABLE filler{lagging} AS SELECT '{new string('x', 600_000)}' AS text");
+            await WriteAsync(cluster, 0, "a", count: 20);
+        }
 
-        cluster[4]
-            .Monitor.View.FirstLogIndex.Should()
-            .BeLessThan(cluster[3].Monitor.View.FirstLogIndex, "as the leader, it would make node 1 give up its file");
-        offers.Remove();
-        await RequireHealedAsync(cluster, "a", 70);
+        if (restarts)
+        {
+            await cluster.CrashAsync(4);
+            await cluster.StartAsync(4);
+        }
+
+        await cluster.CrashAsync(0);
+        await cluster.StartAsync(1);
+        await cluster.ElectAsync(nextLeader);
+        copies.Remove();
+
+        await RequireHealedAsync(cluster, "a", 90);
     }
 
     [Scenario]

@@ -250,23 +250,23 @@ internal sealed class RaftLoop : IDisposable
     /// Whether a snapshot can be installed; see <see cref="RaftNode.MayInstall"/>. Must not be called within this loop.
     /// </summary>
     /// <param name="snapshot">The snapshot.</param>
-    /// <param name="hasFiles">Whether this node could apply its log instead. If that has the snapshot's entry, the node may be part of the
-    /// entry's majority, and must not give up the entries before it.</param>
-    public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot, bool hasFiles)
+    /// <param name="lacking">An entry that the log must lack, or null.</param>
+    public Task<bool> MayInstallAsync(ReceivedSnapshot snapshot, (LogIndex Index, Term Term)? lacking)
     {
         var answer = _options.Runtime.NewCompletion<bool>();
-        Post(new SnapshotCheckInput(snapshot, hasFiles, answer));
+        Post(new SnapshotCheckInput(snapshot, lacking, answer));
         return answer.Task;
     }
 
     /// <summary>
-    /// Replaces the log up to an installed snapshot's index. The change is on disk when the task completes. Must not be called within this
-    /// loop.
+    /// Continues after an installed snapshot's entry. The change is on disk when the task completes. Must not be called within this loop.
     /// </summary>
-    public Task InstallSnapshotAsync(ReceivedSnapshot snapshot)
+    /// <param name="index">The entry.</param>
+    /// <param name="replaceLog">Makes the log reach it. Called within this loop.</param>
+    public Task InstallSnapshotAsync(LogIndex index, Action<RaftStorage> replaceLog)
     {
         var done = _options.Runtime.NewCompletion();
-        Post(new SnapshotInput(snapshot, done));
+        Post(new SnapshotInput(index, replaceLog, done));
         return done.Task;
     }
 
@@ -547,14 +547,15 @@ internal sealed class RaftLoop : IDisposable
                 }
 
                 break;
-            case SnapshotCheckInput({ Index: var last, Term: var lastTerm }, var hasFiles, var answer):
-                answer.SetResult(_core.MayInstall(last, lastTerm) && !(hasFiles && _core.Holds(last, lastTerm)));
+            case SnapshotCheckInput({ Index: var last, Term: var lastTerm }, var lacking, var answer):
+                var hasIt = lacking is { } entry && (entry.Index <= _core.CommitIndex || _core.Holds(entry.Index, entry.Term));
+                answer.SetResult(_core.MayInstall(last, lastTerm) && !hasIt);
                 break;
-            case SnapshotInput { Snapshot: var snapshot, Done: var installed }:
+            case SnapshotInput(var reached, var replaceLog, var installed):
                 ProcessAllReady();
-                _storage.InstallBase(snapshot.Index, snapshot.Term, snapshot.Membership);
-                _core.SnapshotInstalled(snapshot.Index);
-                Interlocked.Exchange(ref _commitIndex, LogIndex.Max(CommitIndex, snapshot.Index).Value);
+                replaceLog(_storage);
+                _core.SnapshotInstalled(reached);
+                Interlocked.Exchange(ref _commitIndex, LogIndex.Max(CommitIndex, reached).Value);
                 installed.SetResult();
                 break;
             default:
@@ -733,7 +734,7 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record TransferInput(TaskCompletionSource Done) : Input;
 
-    private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, bool HasFiles, TaskCompletionSource<bool> Answer) : Input;
+    private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, (LogIndex Index, Term Term)? Lacking, TaskCompletionSource<bool> Answer) : Input;
 
-    private sealed record SnapshotInput(ReceivedSnapshot Snapshot, TaskCompletionSource Done) : Input;
+    private sealed record SnapshotInput(LogIndex Index, Action<RaftStorage> ReplaceLog, TaskCompletionSource Done) : Input;
 }

@@ -1,16 +1,14 @@
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Members;
 
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Knows whether this node has missed the log, and decides whether it then fetches the databases that have changed before it installs the
 /// cluster's file (ADR 44). Not thread safe; <see cref="CopyRequests"/> owns it.
-/// <para>A read replica does, so that its local reads and offline writes go on if its link fails. So does one of five or more voters, if
-/// another may lack databases too. That voter may have helped to commit the snapshot's entry, which the voters with all databases may then
-/// lack. If this node led with a log that begins there, they would have to give up their files.</para>
+/// <para>Only a read replica does, so that its local reads and offline writes go on if its link fails. A majority may be waiting for a
+/// voter.</para>
 /// </summary>
-internal sealed class SnapshotDeferral(NodeId self, bool isReadReplica, MemberDirectory directory, PeerReports reports, TimeProvider time)
+internal sealed class SnapshotDeferral(bool isReadReplica, TimeProvider time)
 {
     /// <summary>If no copy makes progress for this long, something is wrong, or a database that is copied first was dropped.</summary>
     public const long PatienceMs = 10_000;
@@ -27,12 +25,7 @@ internal sealed class SnapshotDeferral(NodeId self, bool isReadReplica, MemberDi
     public bool LacksEntries => time.GetTickMs() - _lacked?.AtMs < CopyTurns.TurnMs;
 
     /// <summary>Whether the cluster's file should wait for the databases.</summary>
-    public bool Applies =>
-        (isReadReplica || MayOtherVoterLack) && _outrunCount < OutrunCountMax && time.GetTickMs() - _progressAtMs < PatienceMs;
-
-    private bool MayOtherVoterLack =>
-        directory.Membership.Voters.Where(voter => voter != self).ToArray() is { Length: >= 4 } others
-        && others.Any(voter => reports.HoldingsOf(voter) is not { MissingCount: 0 } has || has.Committed < _lacked?.BaseIndex);
+    public bool Applies => isReadReplica && _outrunCount < OutrunCountMax && time.GetTickMs() - _progressAtMs < PatienceMs;
 
     /// <summary>The leader has reported that its log begins after an entry which this node lacks.</summary>
     public void OnLacksEntries(LogIndex baseIndex) => _lacked = (baseIndex, time.GetTickMs());

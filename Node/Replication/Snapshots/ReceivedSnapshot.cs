@@ -27,6 +27,9 @@ internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term
     /// <summary>Its file.</summary>
     public string Path => DatabaseFile.PathIn(Folder, Database);
 
+    /// <summary>The file with its <see cref="SnapshotEntries"/>. It exists only if there are any.</summary>
+    public string EntriesPath => System.IO.Path.Combine(Folder, SnapshotEntries.FileName);
+
     /// <summary>The newest configuration up to that entry, once it was read from the cluster's file; null if there was none.</summary>
     public Membership? Membership { get; init; }
 }

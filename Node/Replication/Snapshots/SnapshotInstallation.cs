@@ -9,9 +9,10 @@ namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>
 /// Installs a snapshot of the cluster's file atomically. This takes two steps: the file and the checkpoint are replaced, and the log is
-/// reset to start after the snapshot. A marker file with the snapshot's name exists meanwhile. After a crash, the next start completes the
+/// made to reach the snapshot's entry. A marker file with the snapshot's name exists meanwhile. After a crash, the next start completes the
 /// installation.
 /// <code>
+/// snapshots/entries      its <see cref="SnapshotEntries"/>, if it has any
 /// snapshots/installing   "index term membership folder", one line; the membership in base64, or "-"
 /// </code>
 /// </summary>
@@ -20,6 +21,13 @@ internal static class SnapshotInstallation
     /// <summary>Records the installation on disk. From here on it is completed, even after a restart.</summary>
     public static void Begin(NodeFolder folder, ReceivedSnapshot snapshot)
     {
+        // The snapshot's folder is gone before the log is written.
+        File.Delete(EntriesPath(folder));
+        if (File.Exists(snapshot.EntriesPath))
+        {
+            File.Move(snapshot.EntriesPath, EntriesPath(folder));
+        }
+
         DatabaseFile.SealFolder(snapshot.Folder, snapshot.Index.Value, snapshot.Positions);
 
         // The names of the marker and of the snapshot folder must be on disk before the databases are changed.
@@ -32,11 +40,37 @@ internal static class SnapshotInstallation
         );
     }
 
+    /// <summary>The second step. It can be repeated. Call it on the thread that writes the log.</summary>
+    /// <exception cref="RaftStorageException">The log cannot be written.</exception>
+    public static void ReplaceLog(NodeFolder folder, RaftStorage log, ReceivedSnapshot snapshot)
+    {
+        // A log that fits is kept, because it may have entries that other nodes need.
+        var (index, term) = SnapshotEntries.ReadBase(EntriesPath(folder), snapshot);
+        if (!log.Holds(index, term))
+        {
+            log.InstallBase(index, term, snapshot.Membership);
+        }
+
+        foreach (var batch in SnapshotEntries.Read(EntriesPath(folder)))
+        {
+            if (batch.SkipWhile(entry => entry.Index <= log.BaseIndex || log.Holds(entry.Index, entry.Term)).ToList() is [_, ..] lacking)
+            {
+                log.Append(hardState: null, lacking);
+            }
+        }
+
+        if (log.CommitIndex < snapshot.Index)
+        {
+            log.SetCommitIndex(snapshot.Index);
+        }
+    }
+
     /// <summary>Both steps are complete.</summary>
     public static void End(NodeFolder folder)
     {
         File.Delete(MarkerPath(folder));
         FolderSync.Flush(folder.SnapshotPath);
+        File.Delete(EntriesPath(folder));
     }
 
     /// <summary>Completes an interrupted installation when a node starts, before its databases are opened.</summary>
@@ -52,8 +86,9 @@ internal static class SnapshotInstallation
         var index = new LogIndex(long.Parse(words[0], CultureInfo.InvariantCulture));
         var term = new Term(long.Parse(words[1], CultureInfo.InvariantCulture));
         var membership = words[2] == "-" ? null : MembershipCodec.Decode(Convert.FromBase64String(words[2]));
-        DatabaseFile.ReplaceFolder(folder.DatabasesPath, Path.Combine(folder.SnapshotPath, words[3]));
-        storage.InstallBase(index, term, membership);
+        var snapshot = new ReceivedSnapshot(Path.Combine(folder.SnapshotPath, words[3]), index, term) { Membership = membership };
+        DatabaseFile.ReplaceFolder(folder.DatabasesPath, snapshot.Folder);
+        ReplaceLog(folder, storage, snapshot);
 
         // Before the marker is deleted: a start that found only the repair's marker would move these good databases to quarantine.
         DatabaseQuarantine.End(folder);
@@ -62,6 +97,8 @@ internal static class SnapshotInstallation
 
     private static string Text(Membership? membership) =>
         membership is null ? "-" : Convert.ToBase64String(MembershipCodec.Encode(membership));
+
+    private static string EntriesPath(NodeFolder folder) => Path.Combine(folder.SnapshotPath, SnapshotEntries.FileName);
 
     private static string MarkerPath(NodeFolder folder) => Path.Combine(folder.SnapshotPath, "installing");
 }

@@ -53,7 +53,7 @@ internal sealed class SnapshotReceiver(
         {
             lock (_lock)
             {
-                return (_transfer ?? _finishing) is { } t ? (t.Offer.Database, t.ArrivedBytes, t.Offer.ByteCount) : null;
+                return (_transfer ?? _finishing) is { } t ? (t.Offer.Database, t.ArrivedBytes, t.Offer.TotalBytes) : null;
             }
         }
     }
@@ -318,6 +318,8 @@ internal sealed class SnapshotReceiver(
     private sealed class Transfer(NodeId from, SnapshotOffer offer, string folder, long nowMs) : IDisposable
     {
         private readonly FileStream _file = new CountedFile(DatabaseFile.PathIn(folder, offer.Database), FileMode.Create, DiskUse.Replay);
+        private readonly FileStream? _entries =
+            offer.EntryBytes == 0 ? null : new CountedFile(Path.Combine(folder, SnapshotEntries.FileName), FileMode.Create, DiskUse.Replay);
         private readonly SnapshotHash _hash = new();
 
         // Chunks that arrived before earlier ones, and wait for them because of the hash.
@@ -351,7 +353,8 @@ internal sealed class SnapshotReceiver(
                 throw new IOException($"Node {from} sent an invalid database name: \"{wrong}\".");
             }
 
-            DiskAccount.Of(parent).Require(offer.ByteCount, DiskUse.Replay);
+            // The entries are written a second time, to the log.
+            DiskAccount.Of(parent).Require(offer.TotalBytes + offer.EntryBytes, DiskUse.Replay);
             return new(from, offer, Directory.CreateDirectory(Path.Combine(parent, $"incoming-{offer.Id:x16}")).FullName, nowMs);
         }
 
@@ -361,17 +364,18 @@ internal sealed class SnapshotReceiver(
             && chunk.Number >= _writtenCount
             && chunk.Number < _writtenCount + SnapshotSender.ChunksUnderWay
             && chunk.Offset >= 0
-            && chunk.Offset <= offer.ByteCount - chunk.Bytes.Length;
+            && chunk.Offset <= offer.TotalBytes - chunk.Bytes.Length;
 
         public void Add(SnapshotChunk chunk, long nowMs)
         {
             _ahead[chunk.Number] = chunk;
             for (; !IsComplete && _ahead.Remove(_writtenCount, out var next); _writtenCount++)
             {
-                _file.Position = next.Offset;
-                _file.Write(next.Bytes.Span);
+                var (file, start) = next.Offset < offer.ByteCount ? (_file, 0) : (_entries!, offer.ByteCount);
+                file.Position = next.Offset - start;
+                file.Write(next.Bytes.Span);
                 _hash.Add(next);
-                (ArrivedBytes, _expectedHash) = (Math.Min(ArrivedBytes + next.Bytes.Length, offer.ByteCount), next.Sha256);
+                (ArrivedBytes, _expectedHash) = (Math.Min(ArrivedBytes + next.Bytes.Length, offer.TotalBytes), next.Sha256);
             }
 
             ReceivedAtMs = nowMs;
@@ -380,7 +384,7 @@ internal sealed class SnapshotReceiver(
         /// <summary>The numbers of the chunks to request now. Only the last chunk tells exactly how many there are.</summary>
         public List<long> NextRequests(long nowMs)
         {
-            var likelyCount = 1 + ((offer.ByteCount - ArrivedBytes) / SnapshotSender.ChunkBytes);
+            var likelyCount = 1 + ((offer.TotalBytes - ArrivedBytes) / SnapshotSender.ChunkBytes);
             var end = IsComplete ? 0 : _writtenCount + Math.Min(likelyCount, SnapshotSender.ChunksUnderWay);
             List<long> numbers = [];
             for (_requestedCount = Math.Max(_requestedCount, _writtenCount); _requestedCount < end; _requestedCount++)
@@ -408,6 +412,11 @@ internal sealed class SnapshotReceiver(
             }
 
             FileSync.Sync(_file);
+            if (_entries is not null)
+            {
+                FileSync.Sync(_entries);
+            }
+
             Dispose();
             FolderSync.Flush(folder);
             return new(folder, offer.Index, offer.Term, offer.Database)
@@ -421,6 +430,7 @@ internal sealed class SnapshotReceiver(
         public void Dispose()
         {
             _file.Dispose();
+            _entries?.Dispose();
             _hash.Dispose();
         }
     }

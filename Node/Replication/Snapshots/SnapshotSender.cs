@@ -189,12 +189,11 @@ internal sealed class SnapshotSender(
         try
         {
             content = await source.PinAsync(name, request.MinIndex);
-            if (content?.Names is not [_])
+            if (content?.Names is not [_] || source.CreateOffer(runtime.NextRandom(), to, name, content) is not var (offer, entries))
             {
                 return null;
             }
 
-            var offer = source.CreateOffer(runtime.NextRandom(), name, content);
             lock (_lock)
             {
                 // Only now, because the file may have been found bad while its lane reached the snapshot's entry.
@@ -204,7 +203,7 @@ internal sealed class SnapshotSender(
                 }
 
                 _current.ForEach(s => s.IsOver |= s.To == to && s.Offer.Database == name && !s.HasBegun);
-                _current.Add(new(to, offer with { Origin = origin }, content, runtime) { UsedAtMs = runtime.Time.GetTickMs() });
+                _current.Add(new(to, offer with { Origin = origin }, content, entries, runtime) { UsedAtMs = runtime.Time.GetTickMs() });
                 content = null;
                 instruments?.SnapshotMade(runtime.Time.GetElapsedTime(started));
                 return _current[^1];
@@ -221,12 +220,22 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>A snapshot for one peer. It reads its file once, and remembers the chunks that the peer may request again.</summary>
-    private sealed class Snapshot(NodeId to, SnapshotOffer offer, PinnedDatabases content, NodeRuntime runtime) : IDisposable
+    private sealed class Snapshot(
+        NodeId to,
+        SnapshotOffer offer,
+        PinnedDatabases content,
+        IEnumerable<ReadOnlyMemory<byte>> entries,
+        NodeRuntime runtime
+    ) : IDisposable
     {
         private readonly Lock _reading = new();
         private readonly SnapshotHash _hash = new();
         private readonly Queue<SnapshotChunk> _recent = [];
+        private readonly IEnumerator<ReadOnlyMemory<byte>> _entries = entries.GetEnumerator();
         private long _readCount;
+
+        // The offset of the next piece of the entries; null until the whole file is read.
+        private long? _entriesOffset;
         private bool _isClosed;
 
         public NodeId To => to;
@@ -246,8 +255,9 @@ internal sealed class SnapshotSender(
             using var reading = runtime.Enter(_reading);
             while (!_isClosed && _readCount <= number && number < _readCount + ChunksUnderWay)
             {
-                var (piece, isLast) = content.Open(offer.Database).ReadPages();
-                var chunk = new SnapshotChunk(offer.Id, _readCount++, piece.Bytes) { Offset = piece.Offset };
+                var (offset, bytes) = ReadPiece();
+                var isLast = _entriesOffset == offer.TotalBytes;
+                var chunk = new SnapshotChunk(offer.Id, _readCount++, bytes) { Offset = offset };
                 _hash.Add(chunk);
                 _recent.Enqueue(isLast ? chunk with { Sha256 = _hash.ToArray() } : chunk);
                 _ = _recent.Count > ChunksUnderWay && _recent.TryDequeue(out _);
@@ -265,7 +275,28 @@ internal sealed class SnapshotSender(
             using var reading = runtime.Enter(_reading);
             _isClosed = true;
             content.Dispose();
+            _entries.Dispose();
             _hash.Dispose();
+        }
+
+        private (long Offset, ReadOnlyMemory<byte> Bytes) ReadPiece()
+        {
+            if (_entriesOffset is { } offset)
+            {
+                // After a failure, the enumerator has ended. The peer takes an empty chunk for the end of the snapshot.
+                var bytes = _entries.MoveNext() ? _entries.Current : default;
+                _entriesOffset += bytes.Length;
+                return (offset, bytes);
+            }
+
+            var (piece, isLast) = content.Open(offer.Database).ReadPages();
+            if (isLast)
+            {
+                _entriesOffset = offer.ByteCount;
+                content.Dispose();
+            }
+
+            return (piece.Offset, piece.Bytes);
         }
     }
 }

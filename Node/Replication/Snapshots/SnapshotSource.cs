@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
+using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Snapshots;
@@ -10,14 +11,15 @@ namespace DistDb.Node.Replication.Snapshots;
 /// <param name="pin">Takes a read snapshot of a file that includes an entry; returns null if that is not possible now.</param>
 /// <param name="originOf">Returns the <see cref="SnapshotOffer.Origin"/> of a file; null if it must not be copied.</param>
 /// <param name="onDamage">Called with a file that cannot be read, and the reason.</param>
-/// <param name="termAt">Returns the term of an entry.</param>
+/// <param name="findBase">See <see cref="MemberHoldings.FindBaseFor"/>.</param>
 /// <param name="currentTerm">Returns this node's term.</param>
 internal sealed class SnapshotSource(
     DatabaseSet databases,
+    RaftStorage log,
     Func<string, LogIndex, Task<PinnedDatabases?>> pin,
     Func<string, ulong?> originOf,
     Action<string, string> onDamage,
-    Func<LogIndex, Term> termAt,
+    Func<NodeId, LogIndex, LogIndex?> findBase,
     Func<Term> currentTerm
 )
 {
@@ -31,15 +33,30 @@ internal sealed class SnapshotSource(
     public Task<PinnedDatabases?> PinAsync(string name, LogIndex minIndex) => pin(name, minIndex);
 
     /// <summary>Begins to read a pinned file in chunks, and describes it.</summary>
-    public SnapshotOffer CreateOffer(ulong id, string name, PinnedDatabases content)
+    /// <returns>
+    /// The offer, and the pieces of its <see cref="SnapshotEntries"/>; null if this node lacks entries that the peer needs.
+    /// </returns>
+    public (SnapshotOffer Offer, IEnumerable<ReadOnlyMemory<byte>> Entries)? CreateOffer(
+        ulong id,
+        NodeId to,
+        string name,
+        PinnedDatabases content
+    )
     {
         // The term is read after the pin: everything in the snapshot was committed in this term or earlier.
         var index = new LogIndex(content.Index);
+        if ((name == DatabaseName.Cluster ? findBase(to, index) : index) is not { } baseIndex)
+        {
+            return null;
+        }
+
         var byteCount = content.Open(name).BeginPages(SnapshotSender.ChunkBytes);
-        return new(id, name, index, termAt(index), currentTerm(), byteCount)
+        var offer = new SnapshotOffer(id, name, index, log.TermAt(index), currentTerm(), byteCount)
         {
             Positions = name == DatabaseName.Cluster ? content.Positions : new Dictionary<string, long>(),
+            EntryBytes = baseIndex < index ? SnapshotEntries.CountBytes(log, baseIndex, index) : 0,
         };
+        return (offer, SnapshotEntries.Encode(log, baseIndex, index));
     }
 
     /// <summary>Has a file replaced if reading it has failed because it is damaged.</summary>

@@ -24,7 +24,7 @@ internal sealed class SnapshotInstaller(
     CancellationToken stopped
 )
 {
-    /// <summary>Replaces the cluster's file, and starts the log after it. The databases that have changed become missing.</summary>
+    /// <summary>Replaces the cluster's file, and continues the log after it. The databases that have changed become missing.</summary>
     public void Install(ReceivedSnapshot snapshot)
     {
         var hasFiles = !health.IsReplacingAll;
@@ -37,7 +37,10 @@ internal sealed class SnapshotInstaller(
 
         try
         {
-            isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot, hasFiles), stopped);
+            // If this node has the entry at which the new log would begin, the others may count on its files for that entry. It then needs
+            // no snapshot either, because no log begins later.
+            (LogIndex, Term)? lacking = hasFiles ? SnapshotEntries.ReadBase(snapshot.EntriesPath, snapshot) : null;
+            isNeeded = isNeeded && runtime.Wait(raft.MayInstallAsync(snapshot, lacking), stopped);
         }
         catch (OperationCanceledException)
         {
@@ -67,7 +70,10 @@ internal sealed class SnapshotInstaller(
 
             try
             {
-                runtime.Wait(raft.InstallSnapshotAsync(snapshot), stopped);
+                runtime.Wait(
+                    raft.InstallSnapshotAsync(snapshot.Index, log => SnapshotInstallation.ReplaceLog(folder, log, snapshot)),
+                    stopped
+                );
             }
             catch (OperationCanceledException)
             {

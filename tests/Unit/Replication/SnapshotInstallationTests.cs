@@ -74,6 +74,37 @@ public sealed class SnapshotInstallationTests : IDisposable
         Place().Should().Be((6L, 6L, 6L));
     }
 
+    [Theory]
+    [InlineData(2, 0)] // the log has the entry before them, so it keeps its own beginning
+    [InlineData(5, 5)] // the log has another entry there
+    public void The_entries_of_a_snapshot_are_in_the_log_after_a_crash_at_any_step(long after, long logBase)
+    {
+        using (var sender = RaftStorage.Open(Path.Combine(_data.FullName, "sender.log"), new(1), new()))
+        {
+            sender.Append(
+                null,
+                [.. Enumerable.Range(1, 6).Select(i => new Entry(new(i), new(i < 4 ? 1 : 2), EntryKind.Command, new byte[i * 200_000]))]
+            );
+            File.WriteAllBytes(_snapshot.EntriesPath, [.. SnapshotEntries.Encode(sender, new(after), new(6)).SelectMany(p => p.ToArray())]);
+            new FileInfo(_snapshot.EntriesPath).Length.Should().Be(SnapshotEntries.CountBytes(sender, new(after), new(6)));
+        }
+
+        SnapshotInstallation.Begin(_folder, _snapshot);
+        var files = Directory.GetFiles(_folder.SnapshotPath).ToDictionary(path => path, File.ReadAllBytes);
+
+        for (var crash = 0; crash < 2; crash++)
+        {
+            Restart().Should().BeTrue();
+
+            Place().Should().Be((6L, logBase, 6L));
+            _log.Read(new(6), new(6), int.MaxValue).Select(e => (e.Term.Value, e.Data.Length)).Should().Equal((2L, 1_200_000));
+            Directory.GetFileSystemEntries(_folder.SnapshotPath).Should().BeEmpty();
+
+            // As if the node had crashed just before it deleted the marker.
+            files.ToList().ForEach(file => File.WriteAllBytes(file.Key, file.Value));
+        }
+    }
+
     [Fact]
     public void An_outdated_installation_marker_has_no_effect()
     {

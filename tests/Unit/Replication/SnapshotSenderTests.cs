@@ -5,6 +5,7 @@ using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Snapshots;
+using DistDb.Node.Storage;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Extensions.Time.Testing;
@@ -21,9 +22,9 @@ public sealed class SnapshotSenderTests : IDisposable
     private readonly ConcurrentQueue<string> _problems = new();
     private readonly FakeTimeProvider _time = new();
     private readonly DatabaseSet _databases;
+    private readonly RaftStorage _log;
     private readonly SnapshotSender _sender;
     private long _index;
-    private LogIndex _logBase;
     private ulong? _origin = 9;
 
     public SnapshotSenderTests()
@@ -31,15 +32,17 @@ public sealed class SnapshotSenderTests : IDisposable
         SqliteLibrary.Initialize();
         _databases = new(Path.Combine(_folder.FullName, "databases"), new());
         _databases.Open(baseIndex: 0);
+        _log = RaftStorage.Open(Path.Combine(_folder.FullName, "raft.db"), new(0), new());
         Write("CREATE TABLE t(a)");
         Write("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900) INSERT INTO t SELECT randomblob(3000) FROM n");
         _sender = new(
             new(
                 _databases,
+                _log,
                 (name, _) => Task.FromResult<PinnedDatabases?>(_databases.PinNow([name])),
                 _ => _origin,
                 (_, reason) => _problems.Enqueue(reason),
-                index => index >= _logBase ? new(2) : throw new ArgumentOutOfRangeException(nameof(index)),
+                (_, index) => index,
                 () => new(7)
             ),
             (_, message) => _sent.Enqueue(message),
@@ -52,6 +55,7 @@ public sealed class SnapshotSenderTests : IDisposable
     {
         _sender.Dispose();
         _databases.Dispose();
+        _log.Dispose();
         _folder.Delete(recursive: true);
     }
 
@@ -167,20 +171,23 @@ public sealed class SnapshotSenderTests : IDisposable
     [Fact]
     public async Task Failures_are_reported_and_do_not_last()
     {
-        _logBase = new(6);
+        _log.InstallBase(new(3), new(2), membership: null);
         await _sender.OfferAsync(_peer, new(new(1), "main"));
         _sent.Should().BeEmpty();
         _problems.Should().ContainSingle();
 
-        _logBase = LogIndex.Zero;
+        _databases.Lead(new(3, 0, 0), [new WriteCommand { Statements = [TestDatabase.Sql("DELETE FROM t WHERE rowid = 1")] }]);
         var offer = await OfferAsync(minIndex: 1);
         (await FetchAsync(offer, 0))!.Bytes.IsEmpty.Should().BeFalse();
         _databases.Dispose();
         (await FetchAsync(offer, 1))!.Bytes.IsEmpty.Should().BeTrue();
     }
 
-    private void Write(string sql) =>
+    private void Write(string sql)
+    {
         _databases.Lead(new(++_index, 0, 0), [new WriteCommand { Statements = [TestDatabase.Sql(sql)] }]).Batch.Should().NotBeNull();
+        _log.Append(hardState: null, [new(new(_index), new(2), EntryKind.NoOp, default)]);
+    }
 
     private async Task<SnapshotOffer> OfferAsync(long minIndex)
     {
