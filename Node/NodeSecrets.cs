@@ -15,6 +15,9 @@ internal sealed record NodeSecrets(
     /// <summary>The file with the cluster secrets, which is loaded again when it changes; null if they have another source.</summary>
     public string? ClusterSecretFile { get; init; }
 
+    /// <summary>Whether the file with the cluster secret did not exist before this process.</summary>
+    public bool IsClusterSecretNew { get; init; }
+
     /// <summary>The file with the initial token; null if it has another source.</summary>
     public string? InitialTokenFile => Path.IsPathRooted(InitialTokenSource) ? InitialTokenSource : null;
 

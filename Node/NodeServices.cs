@@ -87,6 +87,7 @@ internal static class NodeServices
                 GivenAddresses = location.GivenAddresses,
                 IsJoining = settings.Join.Count > 0 || settings.IsRebuilding,
                 IsReadReplica = settings.IsReadReplica,
+                HasNewSecret = secrets.IsClusterSecretNew,
                 InitialTokenHash = secrets.InitialToken is { } token ? BearerToken.HashOf(token) : default(ReadOnlyMemory<byte>?),
             },
             settings.Replication with

@@ -117,6 +117,7 @@ internal static class SettingsFactory
             PropertyOf
         );
         var restore = backups.CheckRestore();
+        var isSecretNew = options.ClusterSecret is null && !File.Exists(ClusterSecret.PathIn(options.DataFolder));
         return new()
         {
             Backups = backups.CheckBackups(),
@@ -144,6 +145,7 @@ internal static class SettingsFactory
             )
             {
                 ClusterSecretFile = options.ClusterSecret is null ? ClusterSecret.PathIn(options.DataFolder) : null,
+                IsClusterSecretNew = isSecretNew,
             },
             LogFormat = LogFormat.Text,
             LogLevel = LogLevel.Trace,

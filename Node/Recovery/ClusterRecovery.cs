@@ -3,6 +3,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
 using DistDb.Node.Storage;
 
@@ -48,6 +49,7 @@ internal static class ClusterRecovery
             databases.Missing.Expect();
         }
 
+        new FounderMark(folder).Clear();
         var clusterId = Guid.NewGuid();
         var old = summary.OldMembership ?? initialMembership ?? Membership.Empty;
         var self = new Member(folder.Node, IsVoter: true, log.LogId, address);

@@ -21,6 +21,9 @@ internal sealed record ClusterSettings(IReadOnlyDictionary<NodeId, Uri> Addresse
     /// <summary>Whether this node joins an existing cluster.</summary>
     public bool IsJoining { get; init; }
 
+    /// <summary>Whether this process has created the cluster secret.</summary>
+    public bool HasNewSecret { get; init; }
+
     /// <summary>Whether this node never votes.</summary>
     public bool IsReadReplica { get; init; }
 

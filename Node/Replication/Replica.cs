@@ -66,6 +66,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             using var scope = new DiskScope(DiskUse.Essential);
             Outbox = new(new OutboxFile(folder.OutboxPath, folder.Create), options.Offline);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
+            var founder = new FounderMark(folder);
+            founder.Open(Log);
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership)
             {
                 PostponesUpgrade = options.Maintenance.PostponesUpgrade,
@@ -306,8 +308,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 logger
             );
             _memberRequests = new(Raft, transport, _memberManager, runtime);
-            Members = new(Id, folder, Timeouts, _memberRequests, Availability, runtime);
-            _formation = new(options.FormationTimeout, cluster, Log, Directory, own, Raft, transport, time, logger);
+            Members = new(Id, folder, founder, Timeouts, _memberRequests, Availability, runtime);
+            _formation = new(options, cluster, Log, Directory, own, founder, Raft, transport, time, logger);
             _membership = new(Directory, own, Raft, Members, logger);
 
             // Messages
@@ -331,6 +333,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var introduction = new PeerIntroduction(incarnation, cluster, options, time, Log, Databases, Applied, Health, own);
             transport.Introduce(introduction.Create, _router.Receive);
             transport.Expelled = Members.Expel;
+            transport.Claimed = Members.OnClaim;
             State.Stopping.Register(() =>
             {
                 Pending.Stop();

@@ -23,6 +23,12 @@ internal interface IPeerTransport
     /// </summary>
     Action<string>? Expelled { get; set; }
 
+    /// <summary>
+    /// Called with a node of another cluster that <see cref="PeerIdentity.ClaimsAcceptor"/>, at each of its attempts to connect, on any
+    /// thread. Set it before the first connection.
+    /// </summary>
+    Action<PeerIdentity>? Claimed { get; set; }
+
     /// <summary>Connects the transport to its node. Call this first.</summary>
     /// <param name="self">Returns this node's current identity. Called at the beginning of each connection, and by <see cref="SetPeers"/>
     /// to check whether the node is joining.</param>

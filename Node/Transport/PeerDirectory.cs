@@ -173,6 +173,10 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
         }
     }
 
+    /// <summary>See <see cref="PeerIdentity.ClaimOn"/>. Only the process at a member's own address can be that member.</summary>
+    public PeerIdentity? FindClaim(PeerLink link, PeerIdentity reached) =>
+        link.Peer is { } peer && peer.Value == reached.Node ? Self().ClaimOn(reached, _peers.GetValueOrDefault(peer)) : null;
+
     /// <summary>Checks the identity of the node that an outgoing connection has reached. False if the connection is not needed.</summary>
     /// <param name="self">The identity that this node will send.</param>
     /// <exception cref="PeerRefusedException">It is not the expected node, or is incompatible with this one.</exception>

@@ -76,6 +76,20 @@ internal sealed record PeerIdentity
     /// <summary>Whether the dialer opens its second connection, for bulky messages.</summary>
     public bool IsBulk { get; init; }
 
+    /// <summary>Whether the dialer belongs to another cluster, of which the acceptor is a member with an earlier log.</summary>
+    public bool ClaimsAcceptor { get; init; }
+
+    /// <summary>What this dialer must tell a member that has another cluster now; null if the acceptor is no such node.</summary>
+    /// <param name="acceptor">The node that it has reached.</param>
+    /// <param name="record">What its membership says about that node; null if it is no member.</param>
+    public PeerIdentity? ClaimOn(PeerIdentity acceptor, PeerRecord? record) =>
+        record is { LogId: not 0 and var recorded } && recorded != acceptor.LogId && IsOfOtherCluster(acceptor)
+            ? this with
+            {
+                ClaimsAcceptor = true,
+            }
+            : null;
+
     /// <summary>Whether both identities come from the same process.</summary>
     public bool IsSameProcess(PeerIdentity other) => Node == other.Node && Incarnation == other.Incarnation;
 
@@ -102,7 +116,7 @@ internal sealed record PeerIdentity
                 + $"{self.ClusterSize}; start all nodes with the same <n>";
         }
 
-        if (other.ClusterId != Guid.Empty && self.ClusterId != Guid.Empty && other.ClusterId != self.ClusterId)
+        if (self.IsOfOtherCluster(other))
         {
             return $"node {other.Node} belongs to another cluster ({other.ClusterId}; this node's cluster is {self.ClusterId}); "
                 + (self, other) switch
@@ -139,6 +153,9 @@ internal sealed record PeerIdentity
             : null;
     }
 
+    private bool IsOfOtherCluster(PeerIdentity other) =>
+        ClusterId != Guid.Empty && other.ClusterId != Guid.Empty && ClusterId != other.ClusterId;
+
     private static string DescribeExtensions(PeerIdentity node) =>
         node.Extensions.Length == 0 ? "no SQLite extensions" : $"the SQLite extensions {node.Extensions}";
 
@@ -164,6 +181,7 @@ internal sealed record PeerIdentity
         writer.WriteBool(IsBulk);
         writer.WriteSigned(ClusterProtocol);
         writer.WriteBool(PostponesUpgrade);
+        writer.WriteBool(ClaimsAcceptor);
 
         // New fields go here, where older versions ignore them.
     }
@@ -193,6 +211,7 @@ internal sealed record PeerIdentity
             // The identity of release 0.4 ends here.
             ClusterProtocol = reader.AtEnd ? ProtocolVersion.First : reader.ReadInt32(),
             PostponesUpgrade = !reader.AtEnd && reader.ReadBool(),
+            ClaimsAcceptor = !reader.AtEnd && reader.ReadBool(),
             ReadAt = TimeProvider.System.GetTimestamp(),
         };
 }

@@ -285,7 +285,14 @@ internal sealed partial class PeerLink
         const string OtherVersion = "the peer rejects this node's protocol version; run the same version on all nodes";
         await ExchangeAsync(handshake.CreateHello(), OtherVersion);
         await ExchangeAsync(handshake.CreateResponse(buffer.Written), PeerHandshake.OtherSecret);
-        if (meet(handshake.ReadIntroduction(buffer.Written)) is not { } self)
+        var reached = handshake.ReadIntroduction(buffer.Written);
+        if (_directory.FindClaim(this, reached) is { } claim)
+        {
+            // This node refuses it next. But it may not know that it has split the cluster, and has no address of this node.
+            await PeerFrames.SendAsync(stream, handshake.Introduce(claim), cancellationToken);
+        }
+
+        if (meet(reached) is not { } self)
         {
             return null;
         }

@@ -43,6 +43,8 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
         set => _directory.Expelled = value;
     }
 
+    public Action<PeerIdentity>? Claimed { get; set; }
+
     public void Introduce(Func<PeerIdentity> self, Action<NodeId, PeerMessage> receive) => (_directory.Self, _receive) = (self, receive);
 
     public void SetPeers(IReadOnlyDictionary<NodeId, PeerRecord> peers, IReadOnlyDictionary<NodeId, ulong> removed) =>
@@ -200,6 +202,11 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
         using var link = new IncomingLink(handshake.Peer!, lifetime);
         try
         {
+            if (link.Identity.ClaimsAcceptor)
+            {
+                Claimed?.Invoke(link.Identity);
+            }
+
             var isBulk = link.Identity.IsBulk;
             var verdict = isBulk ? _directory.AdmitBulk(link) : _directory.Admit(handshake.Self!, link);
             PeerFrames.Send(stream, handshake.CreateVerdict(verdict));

@@ -48,11 +48,14 @@ internal sealed class SecretOptionGroup
             );
         }
 
+        var ownPath = ClusterSecret.PathIn(location.DataFolder);
+        var hadOwn = File.Exists(ownPath);
         var (secrets, path) = ReadSecret(secretFile, location.DataFolder);
         var generates = !location.IsLoopback && isAlone && token is null;
         return new(secrets, path ?? SecretVariable, generates ? BearerToken.Create() : token, tokenSource)
         {
             ClusterSecretFile = path,
+            IsClusterSecretNew = path == ownPath && !hadOwn,
             IsTokenGenerated = generates,
         };
     }

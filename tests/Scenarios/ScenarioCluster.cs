@@ -105,6 +105,10 @@ internal sealed class ScenarioCluster : SimulatedCluster
         return Machines[node].StartAsync(settings, OptionsOf(node), _databases);
     }
 
+    /// <summary>Starts node 0 as with <c>master 0</c>, however many nodes have joined since.</summary>
+    public Task StartFounderAsync(bool hasNewSecret = false) =>
+        Machines[0].StartAsync(SettingsFor(1) with { HasNewSecret = hasNewSecret }, _options(0) with { Raft = new() }, _databases);
+
     /// <summary>Starts a stopped node as with <c>--join</c>, or a new one if this is the next id.</summary>
     public Task JoinAsync(int node, bool isReadReplica = false)
     {

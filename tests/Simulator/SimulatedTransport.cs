@@ -35,6 +35,8 @@ internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loo
 
     public Action<string>? Expelled { get; set; }
 
+    public Action<PeerIdentity>? Claimed { get; set; }
+
     private int Id => self;
 
     private bool IsRunning => network.Transports.GetValueOrDefault(self) == this;
@@ -104,6 +106,11 @@ internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loo
     private void Dial(SimulatedTransport target)
     {
         var (own, other) = (_identify!() with { ReadAt = target.Timestamp() }, target._identify!() with { ReadAt = Timestamp() });
+        if (own.ClaimOn(other, Peers.GetValueOrDefault(new(target.Id))) is { } claim)
+        {
+            target.Claimed?.Invoke(claim);
+        }
+
         if (PeerIdentity.Incompatibility(own, other) is not null)
         {
             return;

@@ -19,8 +19,8 @@ internal sealed class ClusterBootstrap(IReadOnlyCollection<NodeId> others, TimeS
     private bool _hasWarned;
 
     /// <summary>
-    /// Whether to wait for the whole timeout after a majority was met. With discovery, that is the time to meet nodes that joined later,
-    /// and may be the only ones with a history.
+    /// Whether to wait for the whole timeout after a majority was met. That is the time to meet nodes that joined later, and may be the
+    /// only ones with a history.
     /// </summary>
     public bool ExpectsMoreNodes { get; init; }
 

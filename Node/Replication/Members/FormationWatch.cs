@@ -8,20 +8,22 @@ namespace DistDb.Node.Replication.Members;
 /// Lets a node with a new log vote once <see cref="ClusterBootstrap"/> finds the cluster new, and logs what it waits for.
 /// </summary>
 internal sealed partial class FormationWatch(
-    TimeSpan formationTimeout,
+    ReplicationOptions options,
     ClusterSettings cluster,
     RaftStorage storage,
     MemberDirectory directory,
     OwnMembership own,
+    FounderMark founder,
     RaftLoop raft,
     IPeerTransport transport,
     TimeProvider time,
     ILogger logger
 )
 {
-    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != directory.Self)], formationTimeout, time)
+    private readonly ClusterBootstrap _formation = new([.. cluster.Nodes.Where(n => n != directory.Self)], options.FormationTimeout, time)
     {
-        ExpectsMoreNodes = cluster.HasSeeds,
+        // No other node can have a secret that was just created.
+        ExpectsMoreNodes = cluster.HasSeeds || (FoundsAlone(cluster, options) && !cluster.HasNewSecret),
     };
 
     private bool _hasLoggedCluster;
@@ -44,6 +46,11 @@ internal sealed partial class FormationWatch(
         }
         else if (_formation.IsNewCluster(transport.IdentityOf))
         {
+            if (FoundsAlone(cluster, options))
+            {
+                founder.Set();
+            }
+
             raft.AllowVoting();
         }
         else if (_formation.TakeWarning() && _formation.Missing(transport.IdentityOf) is { Count: > 0 } missing)
@@ -55,6 +62,10 @@ internal sealed partial class FormationWatch(
             LogForming(names);
         }
     }
+
+    /// <summary>Whether nothing but an empty folder tells this node that its cluster is new.</summary>
+    private static bool FoundsAlone(ClusterSettings cluster, ReplicationOptions options) =>
+        cluster.Nodes.Count == 1 && !options.StartsFromBackup;
 
     [LoggerMessage(
         EventId = 409,

@@ -10,6 +10,7 @@ namespace DistDb.Node.Replication.Members;
 internal sealed class MemberChanges(
     NodeId self,
     NodeFolder folder,
+    FounderMark founder,
     RequestTimeouts timeouts,
     MembershipRequests requests,
     NodeAvailability availability,
@@ -77,6 +78,15 @@ internal sealed class MemberChanges(
                 + "Copy its databases if you need data that only they contain, "
                 + "then start it once with --rebuild, which moves the files aside and copies all data from the other nodes."
         );
+
+    /// <summary>A node of another cluster has this node as a member; see <see cref="IPeerTransport.Claimed"/>.</summary>
+    public void OnClaim(PeerIdentity peer)
+    {
+        if (founder.OnClaim(peer.Node, peer.Address) is { } reason)
+        {
+            _removed.TrySetResult(reason);
+        }
+    }
 
     private async Task<Failure?> ChangeAsync(MembershipChange change, Caller caller, CancellationToken cancellationToken)
     {

@@ -109,6 +109,8 @@ public sealed class MemberDirectoryTests
 
         public Action<string>? Expelled { get; set; }
 
+        public Action<PeerIdentity>? Claimed { get; set; }
+
         public void Introduce(Func<PeerIdentity> self, Action<NodeId, PeerMessage> receive) => throw new NotSupportedException();
 
         public void SetPeers(IReadOnlyDictionary<NodeId, PeerRecord> peers, IReadOnlyDictionary<NodeId, ulong> removed) =>
