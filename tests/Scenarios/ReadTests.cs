@@ -14,6 +14,19 @@ public sealed class ReadTests
     private static readonly Statement _all = ScenarioCluster.Sql("SELECT token FROM w");
 
     [Scenario]
+    public async Task A_strong_read_succeeds_if_its_round_trip_takes_longer_than_the_repetition_of_a_round()
+    {
+        await using var cluster = await TenantCluster.StartAsync();
+        var responses = cluster.Network.Hold(letter => letter.Raft is ReadIndexResponse);
+
+        var read = TenantCluster.QueryAsync(cluster, 1, "a");
+        await Task.Delay(TimeSpan.FromSeconds(0.35), cluster.Time);
+        cluster.Network.Inject(responses.Matched.Where(letter => letter.To == 1).SkipLast(1).Last());
+
+        (await read).Should().BeOfType<QueryResult.Done>();
+    }
+
+    [Scenario]
     public async Task Clients_can_read_their_own_writes()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

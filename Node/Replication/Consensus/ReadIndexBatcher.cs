@@ -11,29 +11,27 @@ namespace DistDb.Node.Replication.Consensus;
 /// <param name="firstContext">Random, because a response to an earlier process may still arrive in the same term.</param>
 internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax, long firstContext)
 {
-    private List<TaskCompletionSource<LogIndex>> _waiting = [];
-    private List<TaskCompletionSource<LogIndex>> _asked = [];
-    private long _context = firstContext;
+    // In the order of their arrival, each with the first round that began after it.
+    private readonly List<(TaskCompletionSource<LogIndex> Waiter, long Round)> _reads = [];
+    private long _round = firstContext;
     private int _roundTicks;
     private bool _isAsked;
 
-    public void Add(TaskCompletionSource<LogIndex> waiter) => _waiting.Add(waiter);
+    /// <summary>Adds a read. It cannot join a round that has begun, whose index may lack a write that was acknowledged since.</summary>
+    public void Add(TaskCompletionSource<LogIndex> waiter) => _reads.Add((waiter, _round + 1));
 
     /// <summary>Starts a round for the waiting reads, unless one is in progress or no leader is known.</summary>
     public void BeginRound()
     {
-        if (_isAsked || (_waiting.Count == 0 && _asked.Count == 0))
+        if (_isAsked)
         {
             return;
         }
 
-        // Reads of a lost round can use this one, because it starts later.
-        _asked.AddRange(_waiting);
-        _waiting.Clear();
-        _asked.RemoveAll(waiter => waiter.Task.IsCompleted);
-        if (_asked.Count > 0)
+        _reads.RemoveAll(read => read.Waiter.Task.IsCompleted);
+        if (_reads.Count > 0)
         {
-            _isAsked = core.RequestRead(++_context);
+            _isAsked = core.RequestRead(++_round);
             _roundTicks = 0;
         }
     }
@@ -46,18 +44,23 @@ internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax, long fi
         }
     }
 
-    public void Confirm(ReadState read)
+    /// <summary>
+    /// Answers the reads of a round. It may have been repeated meanwhile: on a distant link, every response is that late.
+    /// </summary>
+    public void Confirm(ReadState confirmed)
     {
-        if (!_isAsked || read.Context != _context)
+        if (confirmed.Context > _round)
         {
             return;
         }
 
-        _isAsked = false;
-        (var confirmed, _asked) = (_asked, []);
-        foreach (var waiter in confirmed)
+        _isAsked &= confirmed.Context != _round;
+        var count = 0;
+        for (; count < _reads.Count && _reads[count].Round <= confirmed.Context; count++)
         {
-            waiter.TrySetResult(read.Index);
+            _reads[count].Waiter.TrySetResult(confirmed.Index);
         }
+
+        _reads.RemoveRange(0, count);
     }
 }
