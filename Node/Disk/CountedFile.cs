@@ -41,6 +41,7 @@ internal sealed class CountedFile : FileStream
         {
             try
             {
+                using var watched = disk.Watch.BeginTransfer();
                 write();
                 return;
             }

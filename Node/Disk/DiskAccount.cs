@@ -50,6 +50,9 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>The runtime of the folder's node.</summary>
     public NodeRuntime Runtime { get; private set; }
 
+    /// <summary>Times the operations on its files.</summary>
+    public DiskWatch Watch { get; } = new();
+
     /// <summary>The room as of the last measurement, without what was taken since.</summary>
     public DiskRoom Room
     {
@@ -111,6 +114,14 @@ internal sealed class DiskAccount : IDisposable
     /// </summary>
     public long Scale(long bytes) =>
         CapacityBytes is var capacity and < UsualCapacityBytes ? (long)Math.Ceiling((double)bytes * capacity / UsualCapacityBytes) : bytes;
+
+    /// <summary>Performs a sync as <see cref="NodeRuntime.Sync"/> does, and watches it.</summary>
+    /// <inheritdoc cref="DiskWatch.BeginSync" path="/param"/>
+    public void Sync(string path, Action sync, bool isBounded = false)
+    {
+        using var watched = Watch.BeginSync(isBounded);
+        Runtime.Sync(path, sync);
+    }
 
     /// <summary>Asks the operating system, and returns the room. If that fails, the last answer remains valid.</summary>
     public DiskRoom Measure()

@@ -19,5 +19,5 @@ internal static class FileSync
 
     /// <inheritdoc cref="HostSystem.SyncFile"/>
     public static void Sync(SafeFileHandle file, string path, bool onlyData = false) =>
-        DiskAccount.RuntimeOf(path).Sync(path, () => HostSystem.Current.SyncFile(file, path, onlyData));
+        DiskAccount.Of(path).Sync(path, () => HostSystem.Current.SyncFile(file, path, onlyData));
 }

@@ -6,5 +6,5 @@ namespace DistDb.Node.Disk;
 internal static class FolderSync
 {
     /// <inheritdoc cref="HostSystem.SyncFolder"/>
-    public static void Flush(string folder) => DiskAccount.RuntimeOf(folder).Sync(folder, () => HostSystem.Current.SyncFolder(folder));
+    public static void Flush(string folder) => DiskAccount.Of(folder).Sync(folder, () => HostSystem.Current.SyncFolder(folder));
 }

@@ -48,6 +48,9 @@ internal sealed partial class DiskMonitor(
     /// <inheritdoc cref="DiskAccount.Room"/>
     public DiskRoom Room => disk.Room;
 
+    /// <inheritdoc cref="DiskWatch.IsHanging"/>
+    public bool IsHanging => disk.Watch.IsHanging;
+
     /// <summary>
     /// On the leader, the room of the follower that has least among those which a majority needs. Null if this node is a majority alone,
     /// or does not know enough of the others.

@@ -31,6 +31,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     private readonly SnapshotSender _sender;
     private readonly LogRetention _retention;
     private readonly LeaderHandover _handover;
+    private readonly DiskProbe _probe;
     private readonly MembershipManager _memberManager;
     private readonly MembershipRequests _memberRequests;
     private readonly MembershipWatch _membership;
@@ -87,6 +88,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Disks = new(Id, Files.Disk, Directory, Reports, time, logger);
             Preference = new(Id, Health, Files.Disk, Directory, Reports);
             Raft = new(core, Log, transport, options, Preference, this);
+            _probe = new(Files.Disk, Raft, time, logger);
             Applied = new(Databases);
             Applied.ClusterIdChanged += Raft.SetClusterId;
             Authority = new(Applied, Databases, time);
@@ -465,6 +467,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     public void Dispose()
     {
         // If the constructor failed, some are null.
+        _probe?.Dispose();
         Verifier?.Dispose();
         Archiver?.Dispose();
         Workers?.Dispose();

@@ -25,6 +25,7 @@ internal class DiskFile(string path) : IDisposable
     /// <summary>Fills the buffer; false if the file ends first.</summary>
     public virtual bool TryRead(long offset, Span<byte> buffer)
     {
+        using var watched = Disk.Watch.BeginTransfer();
         while (!buffer.IsEmpty && RandomAccess.Read(_handle, buffer, offset) is > 0 and var count)
         {
             offset += count;
@@ -39,6 +40,7 @@ internal class DiskFile(string path) : IDisposable
     {
         try
         {
+            using var watched = Disk.Watch.BeginTransfer();
             RandomAccess.Write(_handle, bytes, offset);
         }
         catch (IOException e) when (HostSystem.Current.IsDiskFull(e))
@@ -55,7 +57,7 @@ internal class DiskFile(string path) : IDisposable
     }
 
     /// <summary>Waits until all writes are on disk.</summary>
-    public virtual void Sync() => Disk.Runtime.Sync(_path, () => HostSystem.Current.SyncFile(_handle, _path, onlyData: true));
+    public virtual void Sync() => Disk.Sync(_path, () => HostSystem.Current.SyncFile(_handle, _path, onlyData: true));
 
     public void Dispose() => _handle.Dispose();
 }

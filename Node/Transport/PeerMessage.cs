@@ -82,6 +82,9 @@ internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IRe
 /// <param name="Disk">The room on its disk.</param>
 internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte> Status, DiskReport Disk) : PeerMessage
 {
+    /// <summary>The <see cref="Trouble"/> of a node that cannot take over, however good its files are.</summary>
+    public const int CannotLead = int.MaxValue - 1;
+
     /// <summary>A report names at most this many files.</summary>
     public const int DoubtedMax = 1000;
 

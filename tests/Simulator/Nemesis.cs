@@ -13,12 +13,6 @@ internal sealed class Nemesis
     /// <summary>A slow sync or message that has begun takes its time, and a node tries a full disk again only after a pause.</summary>
     private static readonly TimeSpan _aftereffectsMax = TimeSpan.FromSeconds(3);
 
-    /// <summary>
-    /// If an operation waits for a leader's hanging disk, no entries follow. The leader then notices nothing until it stores its commit
-    /// index, which it does this often.
-    /// </summary>
-    private static readonly TimeSpan _hangUnnoticedMax = TimeSpan.FromSeconds(1);
-
     private readonly RandomCluster _cluster;
     private readonly List<(string Name, Func<SimulatedMachine, Task> Cause)> _faults;
     private readonly Dictionary<int, IDisposable> _losses = [];
@@ -138,13 +132,12 @@ internal sealed class Nemesis
 
     /// <summary>
     /// How much longer the faults that were healed may have an effect, plus the delay of links that are still slow: the others cannot
-    /// notice that a leader has failed until its last heartbeat has arrived. A leader with a hanging disk sends those for a while.
+    /// notice that a leader has failed until its last heartbeat has arrived.
     /// </summary>
     public TimeSpan FindAftereffects() =>
         _lingering.Values.Append(_cluster.Loop.Now).Max()!.Value
         - _cluster.Loop.Now
-        + _cluster.Network.LatencyMax.Values.DefaultIfEmpty().Max()
-        + (_cluster.Members.Any(m => m is { Disk.Hangs: true, Node.Monitor.View.Role: Role.Leader }) ? _hangUnnoticedMax : TimeSpan.Zero);
+        + _cluster.Network.LatencyMax.Values.DefaultIfEmpty().Max();
 
     /// <summary>Records a fault.</summary>
     public void Report(string fault, SimulatedMachine victim)

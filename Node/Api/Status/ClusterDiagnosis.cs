@@ -115,9 +115,17 @@ internal static class ClusterDiagnosis
             Check(
                 "disk speed",
                 nodes,
-                n => n.Machine?.LogSyncMs is { } ms && ms > LogSyncMsMax ? Text($"needs {ms:0} ms to sync its log") : null,
+                n =>
+                    n.Machine switch
+                    {
+                        { IsDiskHanging: true } => "has a disk that hangs",
+                        { LogSyncMs: > LogSyncMsMax and var ms } => Text($"needs {ms:0} ms to sync its log"),
+                        _ => null,
+                    },
                 "All disks are fast enough.",
-                "Writes wait for this. Use a local SSD, and no other programs that write much."
+                nodes.Any(n => n.Machine is { IsDiskHanging: true })
+                    ? "Check that disk and the kernel's log. The node continues by itself if the disk does; otherwise replace the disk."
+                    : "Writes wait for this. Use a local SSD, and no other programs that write much."
             ),
             Check(
                 "open files",

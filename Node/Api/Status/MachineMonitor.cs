@@ -33,7 +33,8 @@ internal sealed class MachineMonitor(
 
     /// <summary>The current state. Some values can be a few seconds old.</summary>
     /// <param name="room">The room on the disk now.</param>
-    public MachineStatus Describe(DiskRoom room)
+    /// <param name="isDiskHanging">See <see cref="DiskWatch.IsHanging"/>.</param>
+    public MachineStatus Describe(DiskRoom room, bool isDiskHanging)
     {
         lock (_lock)
         {
@@ -47,6 +48,7 @@ internal sealed class MachineMonitor(
                 DiskFreeBytes = room.IsKnown ? Math.Max(0, room.FreeBytes) : null,
                 DiskReserveBytes = room.ReserveBytes,
                 IsDiskStalled = room.IsStalled,
+                IsDiskHanging = isDiskHanging,
                 Time = time.GetUtcNow(),
                 LogSyncMs = instruments.LogSyncMs,
                 TokenExpiresAt = FindTokenExpiry(time.GetUtcNow()),

@@ -15,6 +15,9 @@ internal sealed record MachineStatus
     /// <summary>Whether the node waits for room to store or apply log entries.</summary>
     public bool IsDiskStalled { get; init; }
 
+    /// <summary>Whether the node's disk has stopped completing its operations.</summary>
+    public bool IsDiskHanging { get; init; }
+
     /// <summary>The size of the largest write-ahead log of a database.</summary>
     public long LargestWalBytes { get; init; }
 

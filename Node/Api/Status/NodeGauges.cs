@@ -197,6 +197,7 @@ internal sealed class NodeGauges
             "By"
         );
         Gauge("distdb.disk.stalled", "1 if log entries wait for room on the node's disk.", () => _monitor.View.DiskRoom.IsStalled ? 1 : 0);
+        Gauge("distdb.disk.hanging", "1 if the node's disk has stopped completing its operations.", () => Bit(_monitor.View.IsDiskHanging));
         Gauge("distdb.databases", "Number of databases.", () => Picture.Databases!.Count);
         Gauge("distdb.databases.open", "Number of open databases.", () => Sample.Storage.OpenDatabases);
         Gauge("distdb.sqlite.memory", "Memory used by SQLite, mostly for page caches.", () => SqliteLibrary.MemoryBytes, "By");

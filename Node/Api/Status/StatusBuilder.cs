@@ -76,7 +76,7 @@ internal sealed class StatusBuilder(
             },
             Counters = view.Counters,
             UptimeS = Math.Round(Stopwatch.GetElapsedTime(_started).TotalSeconds, 1),
-            Machine = machine.Describe(view.DiskRoom),
+            Machine = machine.Describe(view.DiskRoom, view.IsDiskHanging),
         };
 
     /// <summary>The node's status as JSON.</summary>

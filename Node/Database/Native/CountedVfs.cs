@@ -10,7 +10,7 @@ namespace DistDb.Node.Database.Native;
 /// <summary>
 /// A copy of SQLite's default virtual file system (VFS) that takes every byte from a <see cref="DiskAccount"/> before it is written, in the
 /// calling thread's <see cref="DiskScope"/>. If that refuses, SQLite sees a full disk. Temporary files are in the account's folder, so that
-/// one account covers them too.
+/// one account covers them too. The account's <see cref="DiskWatch"/> sees every read, write and sync.
 /// </summary>
 internal static unsafe class CountedVfs
 {
@@ -149,6 +149,7 @@ internal static unsafe class CountedVfs
             TemporaryName = temporaryName,
         };
         state->Own.Close = &Close;
+        state->Own.Read = &Read;
         state->Own.Write = &Write;
         state->Own.Truncate = &Truncate;
         state->Own.Sync = &Sync;
@@ -206,6 +207,19 @@ internal static unsafe class CountedVfs
     }
 
     [UnmanagedCallersOnly]
+    private static int Read(FileState** file, void* buffer, int count, long offset)
+    {
+        using var watched = (*file)->Vfs->Disk.Watch.BeginTransfer();
+        return (*file)->Original->Read(file, buffer, count, offset);
+    }
+
+    private static int WriteWatched(DiskAccount disk, FileState** file, void* buffer, int count, long offset)
+    {
+        using var watched = disk.Watch.BeginTransfer();
+        return (*file)->Original->Write(file, buffer, count, offset);
+    }
+
+    [UnmanagedCallersOnly]
     private static int Write(FileState** file, void* buffer, int count, long offset)
     {
         var state = *file;
@@ -217,7 +231,7 @@ internal static unsafe class CountedVfs
             : state->IsWal ? meter.TryWriteWal(new(buffer, count), offset, newBytes, scope)
             : meter.TryExtendDatabase(newBytes, scope);
         var code = Full;
-        while (mayWrite && (code = state->Original->Write(file, buffer, count, offset)) == Full)
+        while (mayWrite && (code = WriteWatched(disk, file, buffer, count, offset)) == Full)
         {
             mayWrite = scope.TryFindRoom(disk);
         }
@@ -241,6 +255,7 @@ internal static unsafe class CountedVfs
     private static int Truncate(FileState** file, long bytes)
     {
         var state = *file;
+        using var watched = state->Vfs->Disk.Watch.BeginTransfer();
         var code = state->Original->Truncate(file, bytes);
         if (code == Sqlite3.Ok)
         {
@@ -289,7 +304,8 @@ internal static unsafe class CountedVfs
     {
         (*file)->UnsyncedBytes = 0;
         var code = Sqlite3.Ok;
-        (*file)->Vfs->Disk.Runtime.Sync(Sqlite3.Text((*file)->Name), () => code = (*file)->Original->Sync(file, flags));
+        var vfs = (*file)->Vfs;
+        vfs->Disk.Sync(Sqlite3.Text((*file)->Name), () => code = (*file)->Original->Sync(file, flags), isBounded: vfs->SyncsEarly);
         return code;
     }
 
@@ -330,7 +346,7 @@ internal static unsafe class CountedVfs
     {
         public int Version;
         public delegate* unmanaged<FileState**, int> Close;
-        public nint Read;
+        public delegate* unmanaged<FileState**, void*, int, long, int> Read;
         public delegate* unmanaged<FileState**, void*, int, long, int> Write;
         public delegate* unmanaged<FileState**, long, int> Truncate;
         public delegate* unmanaged<FileState**, int, int> Sync;

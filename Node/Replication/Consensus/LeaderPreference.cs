@@ -2,6 +2,7 @@ using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Consensus;
 
@@ -21,7 +22,7 @@ internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAc
     }
 
     /// <summary>Whether another voter should lead instead of this node.</summary>
-    public bool HasLowPriority => HasMoreTrouble || LacksRoom;
+    public bool HasLowPriority => HasMoreTrouble || LacksRoom || HasWorseDisk;
 
     /// <summary>Whether another voter has fewer files in doubt.</summary>
     public bool HasMoreTrouble => health.Trouble is > 0 and var own && OtherVoters.Any(voter => reports.TroubleOf(voter) < own);
@@ -37,6 +38,9 @@ internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAc
             Fitness.Full => TrustedVoters.Any(voter => FitnessOf(voter) == Fitness.Roomy),
             _ => false,
         };
+
+    /// <summary>Whether this node's disk hangs, and another voter can take over.</summary>
+    public bool HasWorseDisk => disk.Watch.IsHanging && OtherVoters.Any(voter => reports.TroubleOf(voter) < NodeReport.CannotLead);
 
     private IEnumerable<NodeId> OtherVoters => directory.Membership.Voters.Where(voter => voter != self);
 

@@ -66,6 +66,7 @@ internal sealed class RaftLoop : IDisposable
     private ClusterView _view;
     private long _commitIndex;
     private long _commitIndexDueMs;
+    private long _probedSyncCount = -1;
     private Truncation? _truncation;
     private long _fullUntilMs = long.MinValue;
 
@@ -230,6 +231,13 @@ internal sealed class RaftLoop : IDisposable
         var done = _options.Runtime.NewCompletion();
         Post(new StoreCommitIndexInput(done));
         return done.Task;
+    }
+
+    /// <summary>Has the log synced, unless it is anyway before the loop gets to that; see <see cref="DiskProbe"/>.</summary>
+    public void ProbeDisk()
+    {
+        Interlocked.Exchange(ref _probedSyncCount, _storage.SyncCount);
+        _executor.Signal();
     }
 
     /// <summary>Lets the log return its unused space; see <see cref="RaftStorage.Shrink"/>.</summary>
@@ -406,11 +414,12 @@ internal sealed class RaftLoop : IDisposable
     private void StoreCommitIndex()
     {
         var now = _time.GetTickMs();
-        if (CommitIndex <= _storage.CommitIndex)
+        var isProbed = Interlocked.Read(ref _probedSyncCount) == _storage.SyncCount;
+        if (!isProbed && CommitIndex <= _storage.CommitIndex)
         {
             _commitIndexDueMs = now + CommitIndexIntervalMs;
         }
-        else if (_awaitingCommitIndex.Count > 0 || now >= _commitIndexDueMs)
+        else if (isProbed || _awaitingCommitIndex.Count > 0 || now >= _commitIndexDueMs)
         {
             using var writing = _heartbeats.During(bytes: 0);
             _storage.SetCommitIndex(CommitIndex);
@@ -734,7 +743,11 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record TransferInput(TaskCompletionSource Done) : Input;
 
-    private sealed record SnapshotCheckInput(ReceivedSnapshot Snapshot, (LogIndex Index, Term Term)? Lacking, TaskCompletionSource<bool> Answer) : Input;
+    private sealed record SnapshotCheckInput(
+        ReceivedSnapshot Snapshot,
+        (LogIndex Index, Term Term)? Lacking,
+        TaskCompletionSource<bool> Answer
+    ) : Input;
 
     private sealed record SnapshotInput(LogIndex Index, Action<RaftStorage> ReplaceLog, TaskCompletionSource Done) : Input;
 }

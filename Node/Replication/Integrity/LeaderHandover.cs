@@ -46,7 +46,7 @@ internal sealed partial class LeaderHandover(
 
         // An election ends the transactions of all databases, so one database must have waited for a while.
         var hasWaited = now - _soundAtMs >= PatienceMs && now - _transferAtMs >= TransferRarelyMs;
-        if (health.IsReplacingAll || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom)
+        if (health.IsReplacingAll || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom || preference.HasWorseDisk)
         {
             _transferAtMs = now;
             _ = raft.TransferLeadershipAsync();

@@ -39,6 +39,7 @@ internal sealed class NodeMonitor(
             Outbox = replica.Outbox.Totals,
             OutboxBytesMax = options.Offline.OutboxBytesMax,
             DiskRoom = replica.Disks.Room,
+            IsDiskHanging = replica.Disks.IsHanging,
         };
 
     /// <summary>Reads the size of this node's files. It is no part of the <see cref="View"/>, because it asks the file system.</summary>
@@ -48,8 +49,8 @@ internal sealed class NodeMonitor(
     /// <param name="status">The response of <c>GET /status</c> as UTF-8 JSON; peers return it in <see cref="PeerView.Report"/>.</param>
     public void Report(ReadOnlyMemory<byte> status)
     {
-        // A node that needs a snapshot cannot take over, however good its files are.
-        var trouble = Math.Max(replica.Health.Trouble, replica.Requests.LacksEntries ? int.MaxValue - 1 : 0);
+        var cannotLead = replica.Requests.LacksEntries || replica.Disks.IsHanging;
+        var trouble = Math.Max(replica.Health.Trouble, cannotLead ? NodeReport.CannotLead : 0);
         var report = new NodeReport(
             options.Runtime.Time.GetUtcNow().ToUnixTimeMilliseconds(),
             trouble,

@@ -78,4 +78,7 @@ internal sealed record NodeView
 
     /// <summary>The room on the node's disk.</summary>
     public required DiskRoom DiskRoom { get; init; }
+
+    /// <inheritdoc cref="DiskWatch.IsHanging"/>
+    public required bool IsDiskHanging { get; init; }
 }

@@ -25,8 +25,8 @@ internal sealed class ReplicaProgress(
     /// <summary>Whether this node has caught up since its start, and is not far behind now.</summary>
     public bool IsCaughtUp => scheduler.Lag < LagMax && !requests.LacksEntries && catchUp.HasCaughtUp;
 
-    /// <summary>Whether committed entries wait for room on this node's disk.</summary>
-    public bool IsStalled => disks.Room.IsStalled;
+    /// <summary>Whether committed entries wait for this node's disk, which is full or hangs.</summary>
+    public bool IsStalled => disks.Room.IsStalled || disks.IsHanging;
 
     /// <summary>Whether a snapshot is arriving.</summary>
     public bool IsReceiving => receiver.Progress is not null;
@@ -34,6 +34,11 @@ internal sealed class ReplicaProgress(
     /// <summary>Why this node does not keep up, as a sentence; null if it does.</summary>
     public string? FindProblem()
     {
+        if (disks.IsHanging)
+        {
+            return "This node's disk hangs.";
+        }
+
         if (disks.Room is { IsStalled: true } room)
         {
             return $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.";

@@ -399,7 +399,7 @@ public sealed partial class LayeringTests
             + @"|CreateWakeSignal|NodeRuntime\.Machine|\.WaitAsync\([^(),]*,[^(),]*\)|(?<![rR]untime|signal)\.Wait\("
             + @"|Read(Exactly|AtLeast)Async|(?<!(?i:deadline|until)\w*|\))\.CancelAfter\("
             + @"|ConfigureAwait|RunContinuationsAsynchronously|new TaskCompletionSource|GetAwaiter|\.Wait\(\)|WaitOne|Monitor\.Wait"
-            + @"|(RandomAccess|File)\.\w+Async|FileOptions\.Asynchronous|\.Sync(File|Folder)\((?<!Runtime\.Sync\(.*|RuntimeOf\(.*)"
+            + @"|(RandomAccess|File)\.\w+Async|FileOptions\.Asynchronous|\.Sync(File|Folder)\((?<!(Disk|DiskAccount\.Of\(\w+\))\.Sync\(.*)"
     )]
     private static partial Regex CallsAroundRuntime();
 

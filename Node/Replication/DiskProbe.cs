@@ -1,0 +1,73 @@
+using DistDb.Node.Disk;
+using DistDb.Node.Replication.Consensus;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>
+/// Finds out whether a disk is busy or dead while a file operation takes long: it has the log written. On a busy disk, that write ends. On
+/// a dead one, it stops the Raft loop, so the heartbeats end after a second and another node leads (<see cref="HeartbeatRepeater"/>).
+/// Without it, a leader whose write waits for a database's file would never touch its log, and would lead for ever.
+/// <para>It has its own timer, because the other periodic work uses the disk.</para>
+/// </summary>
+internal sealed partial class DiskProbe : IDisposable
+{
+    /// <summary>Each probe costs a sync, which a busy disk can hardly afford.</summary>
+    private const int ProbeIntervalTicks = 5;
+
+    private readonly DiskAccount _disk;
+    private readonly RaftLoop _raft;
+    private readonly ILogger _logger;
+    private readonly ITimer _timer;
+    private readonly Lock _lock = new();
+    private int _pauseTicks;
+    private bool _wasHanging;
+
+    /// <summary>Starts the timer.</summary>
+    public DiskProbe(DiskAccount disk, RaftLoop raft, TimeProvider time, ILogger logger)
+    {
+        (_disk, _raft, _logger) = (disk, raft, logger);
+        _timer = time.CreateTimer(_ => Tick(), null, DiskWatch.TickInterval, DiskWatch.TickInterval);
+    }
+
+    public void Dispose() => _timer.Dispose();
+
+    private void Tick()
+    {
+        lock (_lock)
+        {
+            _disk.Watch.Tick();
+            if (_disk.Watch.Age == TimeSpan.Zero)
+            {
+                _pauseTicks = 0;
+            }
+            else if (--_pauseTicks < 0)
+            {
+                _pauseTicks = ProbeIntervalTicks;
+                _raft.ProbeDisk();
+            }
+
+            var isHanging = _disk.Watch.IsHanging;
+            if (isHanging && !_wasHanging)
+            {
+                LogHangs(_disk.Folder, (int)_disk.Watch.Age.TotalSeconds);
+            }
+            else if (_wasHanging && !isHanging)
+            {
+                LogResponds(_disk.Folder);
+            }
+
+            _wasHanging = isHanging;
+        }
+    }
+
+    [LoggerMessage(
+        EventId = 448,
+        Level = LogLevel.Error,
+        Message = "The disk of {Folder} hangs: a file operation has not ended for {Seconds} s. This node is not ready, and continues by "
+            + "itself if the disk does. Check the disk and the kernel's log."
+    )]
+    private partial void LogHangs(string folder, int seconds);
+
+    [LoggerMessage(EventId = 449, Level = LogLevel.Information, Message = "The disk of {Folder} responds again.")]
+    private partial void LogResponds(string folder);
+}
