@@ -27,6 +27,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     private readonly ReplicaLoops _loops;
     private readonly RunningReads _runningReads;
     private readonly StartupCatchUp _catchUp;
+    private readonly RoundTrips _trips;
     private readonly ReadinessLog _readinessLog;
     private readonly SqliteUpgrade _sqlite;
     private readonly ProtocolUpgrade _protocol;
@@ -119,6 +120,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             _catchUp,
             replica.Disks
         );
+        _trips = new(raft, time);
         Readiness = new(
             databases,
             raft,
@@ -128,6 +130,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             replica.Reports,
             replica.Preference,
             progress,
+            _trips,
             availability
         );
         _readinessLog = new(Readiness, databases, raft, scheduler, Position, replica.Receiver, time, logger);
@@ -229,6 +232,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         Authority.Sweep();
         Recorder.Sweep();
         _catchUp.Sweep();
+        _trips.Sweep();
         Tokens.Sweep();
         Offline.Sweep(Readiness.IsUpToDate);
         Loader.Sweep(Readiness.IsUpToDate && Topology.Master == Id);

@@ -27,6 +27,9 @@ internal sealed class NodeAvailability(
     /// <inheritdoc cref="OwnMembership.IsMember"/>
     public bool IsMember => membership.IsMember;
 
+    /// <inheritdoc cref="OwnMembership.AwaitsVote"/>
+    public bool AwaitsVote => membership.AwaitsVote;
+
     /// <inheritdoc cref="NodeState.IsStopping"/>
     public bool IsStopping => state.IsStopping;
 

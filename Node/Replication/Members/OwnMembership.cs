@@ -26,6 +26,9 @@ internal sealed class OwnMembership(
     /// <summary>Whether this node is a member with its current log. False until it is added, or added again.</summary>
     public bool IsMember => directory.Membership.Find(Self)?.LogId == storage.LogId;
 
+    /// <summary>Whether this node is meant to vote, but is no voter yet.</summary>
+    public bool AwaitsVote => !cluster.IsReadReplica && !directory.Membership.IsVoter(Self);
+
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
     public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsVotingSuspended && transport.HasMetCluster));
 

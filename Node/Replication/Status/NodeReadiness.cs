@@ -17,13 +17,14 @@ internal sealed class NodeReadiness(
     PeerReports reports,
     LeaderPreference preference,
     ReplicaProgress progress,
+    RoundTrips trips,
     NodeAvailability availability
 )
 {
     /// <inheritdoc cref="NodeAvailability.AwaitsRestore"/>
     public bool AwaitsRestore => availability.AwaitsRestore;
 
-    /// <summary>Whether this node can serve writes and strong reads.</summary>
+    /// <summary>Whether this node can serve writes and strong reads, and counts for a majority unless it is a read replica.</summary>
     public bool IsReady =>
         !availability.HasFailed
         && IsUpToDate
@@ -31,7 +32,9 @@ internal sealed class NodeReadiness(
         && !IsInDoubt
         && !IsLeaderDoubted
         && !raft.LacksMajority
-        && !progress.IsStalled;
+        && !progress.IsStalled
+        && !availability.AwaitsVote
+        && trips.AreInTime;
 
     /// <summary>
     /// Whether clients should use another node because of this one's files. Not if the others are as badly off and some database works: a
@@ -64,7 +67,9 @@ internal sealed class NodeReadiness(
             ReadinessAspect.Membership when applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
             ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
-            ReadinessAspect.Progress => progress.FindProblem(),
+            ReadinessAspect.Membership when availability.AwaitsVote =>
+                "This node has no vote yet, so it cannot replace another node. It gets one when it has caught up.",
+            ReadinessAspect.Progress => progress.FindProblem() ?? FindLateTrip(),
             ReadinessAspect.Content when IsInDoubt => repair.View is { } task
                 ? $"{task.Reason} {task.Step}"
                 : "This node's data differs from the majority's. Run distdb verify --repair.",
@@ -72,6 +77,12 @@ internal sealed class NodeReadiness(
                 $"This node waits for the cluster's data (--restore-from); see the log of node {applied.Rules.Master}.",
             _ => null,
         };
+
+    private string? FindLateTrip() =>
+        trips.AreInTime || raft.Leadership.Leader is null
+            ? null
+            : $"This node does not get the leader's latest entries within {RoundTrips.DurationMaxMs / 1000} s; its link or disk is too "
+                + "slow, or it has just connected.";
 
     private bool IsUsable(string database) => database != DatabaseName.HistoryQuery.Value && health.IsTrusted(database);
 }

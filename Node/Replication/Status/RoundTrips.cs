@@ -1,0 +1,44 @@
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+
+namespace DistDb.Node.Replication.Status;
+
+/// <summary>
+/// Does twice a second what a strong read needs from other nodes: it asks the leader for its commit index, and waits until this node's log
+/// has that entry. Heartbeats cannot show this. They also arrive if this node's messages do not, and on a slow link, they are as old as
+/// the entries before them. Thread safe, except for <see cref="Sweep"/>.
+/// </summary>
+internal sealed class RoundTrips(RaftLoop raft, TimeProvider time)
+{
+    /// <summary>Several elections, and less than the time limit of a request.</summary>
+    public const long DurationMaxMs = 3000;
+
+    private const long IntervalMs = 500;
+
+    private volatile Trip? _trip;
+
+    /// <summary>Whether a round trip has succeeded in time since this node has had a leader, and the current one is not late.</summary>
+    public bool AreInTime => _trip is { } trip && (trip.FollowsSuccess || HasEnded(trip)) && AgeMs(trip) < DurationMaxMs;
+
+    /// <summary>Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        if (raft.Leadership.Leader is null)
+        {
+            // This node may be cut off, and miss any number of entries.
+            _trip?.Cancellation.Cancel();
+            _trip = null;
+        }
+        else if (_trip is not { } last || (HasEnded(last) && AgeMs(last) >= IntervalMs))
+        {
+            var cancellation = new CancellationTokenSource();
+            _trip = new(raft.ReadIndexAsync(cancellation.Token), cancellation, time.GetTickMs(), FollowsSuccess: AreInTime);
+        }
+    }
+
+    private long AgeMs(Trip trip) => time.GetTickMs() - trip.BegunAtMs;
+
+    private bool HasEnded(Trip trip) => trip.Index is { IsCompletedSuccessfully: true, Result: var index } && index <= raft.CommitIndex;
+
+    private sealed record Trip(Task<LogIndex> Index, CancellationTokenSource Cancellation, long BegunAtMs, bool FollowsSuccess);
+}
