@@ -9,10 +9,11 @@ internal static class Backoff
     /// <summary>The delay before the next attempt.</summary>
     /// <param name="round">The number of doublings, from 0.</param>
     /// <param name="retryAfter">The delay that the node requested; zero for none.</param>
-    public static TimeSpan Delay(int round, TimeSpan retryAfter)
+    /// <param name="random">The source of the jitter; null for the shared one.</param>
+    public static TimeSpan Delay(int round, TimeSpan retryAfter, Random? random = null)
     {
         var doubled = _min * Math.Pow(2, Math.Min(round, 10));
         var chosen = doubled < _max ? doubled : _max;
-        return (retryAfter > chosen ? retryAfter : chosen) * (0.75 + (Random.Shared.NextDouble() / 2));
+        return (retryAfter > chosen ? retryAfter : chosen) * (0.75 + ((random ?? Random.Shared).NextDouble() / 2));
     }
 }

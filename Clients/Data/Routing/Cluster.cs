@@ -59,6 +59,12 @@ internal sealed class Cluster
     /// <summary>Starts the node in this process without a time limit, and returns its version of SQLite; null without one.</summary>
     public Func<CancellationToken, Task<string>>? StartLocalNode { get; set; }
 
+    /// <summary>The clock for time limits and pauses. The simulator replaces it, like <see cref="Random"/>.</summary>
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
+    /// <summary>Varies the pauses between attempts.</summary>
+    public Random Random { get; init; } = Random.Shared;
+
     /// <summary>The ids for writes.</summary>
     public WriteIds Ids { get; } = new(TimeProvider.System);
 
@@ -203,16 +209,15 @@ internal sealed class Cluster
         CancellationToken cancellation
     )
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        if (request.Timeout != Timeout.InfiniteTimeSpan)
-        {
-            // A follower executes a write after the leader, so its response can take twice the time.
-            limit.CancelAfter(WithGrace(request.MayWrite ? 2 * request.Timeout : request.Timeout));
-        }
-
-        var start = TimeProvider.System.GetTimestamp();
+        // A follower executes a write after the leader, so its response can take twice the time.
+        var isUnlimited = request.Timeout == Timeout.InfiniteTimeSpan;
+        using var limit = new CancellationTokenSource(
+            isUnlimited ? request.Timeout : WithGrace(request.MayWrite ? 2 * request.Timeout : request.Timeout),
+            Time
+        );
+        using var cancelling = cancellation.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), limit);
+        var start = Time.GetTimestamp();
         var mayBeDone = request.MayBeDone;
-        var wasRetried = false;
         var tokenRefusals = 0;
         NodeFailure? reported = null;
         Uri? next = null;
@@ -250,25 +255,13 @@ internal sealed class Cluster
             }
 
             mayBeDone |= failure.MayHaveBeenExecuted;
-            if (failure.Code is "constraint" or "sql_error" or "unexpected_rows" && mayBeDone && !wasRetried && request.Id is not null)
-            {
-                // An earlier attempt without a response may have succeeded and caused this error. Retry once: the node then recognizes the
-                // idempotency key.
-                wasRetried = true;
-                continue;
-            }
-
             // Only a refusal by all nodes in a row shows that a new token is invalid. The node that knows it may have failed for a moment.
             tokenRefusals = request.HasNewToken && failure.Code is "unauthorized" or "forbidden" ? tokenRefusals + 1 : 0;
             var mayBeBehind = tokenRefusals > 0 && tokenRefusals < _servers.Length;
             if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver) && !mayBeBehind)
             {
-                // Only these errors come after the leader has looked for the key of an earlier attempt.
-                throw Explain(
-                    request,
-                    failure,
-                    mayBeDone && failure.Code is not ("constraint" or "sql_error" or "unexpected_rows" or "id_reused")
-                );
+                // If another write has the key, no attempt of this one can be executed.
+                throw Explain(request, failure, mayBeDone && failure.Code != "id_reused");
             }
 
             // Report the most informative failure: a node's error rather than a connection error, and any other error rather than
@@ -290,17 +283,16 @@ internal sealed class Cluster
                 continue;
             }
 
-            var pause = Backoff.Delay((tries / _servers.Length) - 1, failure.RetryAfter);
-            if (Left() <= pause || TimeProvider.System.GetElapsedTime(start) + pause > RetryTimeMax)
+            var pause = Backoff.Delay((tries / _servers.Length) - 1, failure.RetryAfter, Random);
+            if (Left() <= pause || Time.GetElapsedTime(start) + pause > RetryTimeMax)
             {
                 throw Explain(request, reported, mayBeDone);
             }
 
-            await Task.Delay(pause, cancellation).ConfigureAwait(false);
+            await Task.Delay(pause, Time, cancellation).ConfigureAwait(false);
         }
 
-        TimeSpan? Left() =>
-            request.Timeout == Timeout.InfiniteTimeSpan ? null : request.Timeout - TimeProvider.System.GetElapsedTime(start);
+        TimeSpan? Left() => isUnlimited ? null : request.Timeout - Time.GetElapsedTime(start);
     }
 
     /// <summary>Sends a call to one node, without retries.</summary>
@@ -331,6 +323,12 @@ internal sealed class Cluster
     /// <summary>A query without a table, whose index includes all acknowledged writes.</summary>
     public static Call StrongRead(string database) =>
         new(CallKind.Query, [BoundStatement.Nothing.ForCall()]) { Database = database, Options = CallOptions.Strong };
+
+    /// <summary>
+    /// A write without changes. If it succeeds, no other write with its key ever will; if one has, it gets <c>id_reused</c>.
+    /// </summary>
+    public static Call Fence(string database, string id) =>
+        new(CallKind.Batch, [BoundStatement.Nothing.ForCall()]) { Database = database, Id = id };
 
     /// <summary>The <see cref="Call.TimeoutMs"/> for a time; for null, the longest that the node allows.</summary>
     public static int ToTimeoutMs(TimeSpan? time) => (int)Math.Clamp(time?.TotalMilliseconds ?? int.MaxValue, 1, int.MaxValue);
@@ -382,7 +380,40 @@ internal sealed class Cluster
         };
     }
 
-    private Task<Answer> SendAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation) =>
+    private async Task<Answer> SendAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation)
+    {
+        var start = Time.GetTimestamp();
+        try
+        {
+            return await AttemptAsync(call, request, streams, cancellation).ConfigureAwait(false);
+        }
+        catch (DistDbException e)
+            when (call.Id is not null
+                && e is { Outcome: DistDbOutcome.Unknown, InnerException: NodeFailure { DependsOnData: true } refusal }
+            )
+        {
+            // An attempt without a response may wait in a node that is frozen. With other data, the leader could still accept it: a
+            // withdrawal that fails now succeeds after a deposit. So the refusal is final only once another write has used up its key.
+            var left =
+                request.Timeout == Timeout.InfiniteTimeSpan ? request.Timeout : Max(request.Timeout - Time.GetElapsedTime(start), _grace);
+            request = request with { Timeout = left, MayBeDone = true };
+            try
+            {
+                await AttemptAsync(Fence(call.Database, call.Id), request, streams: false, cancellation).ConfigureAwait(false);
+            }
+            catch (DistDbException used) when (used.Code == "id_reused")
+            {
+                // That attempt was executed, and the nodes have its result.
+                return await AttemptAsync(call, request, streams, cancellation).ConfigureAwait(false);
+            }
+
+            throw Explain(request, refusal, mayBeDone: false);
+        }
+
+        static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
+    }
+
+    private Task<Answer> AttemptAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation) =>
         SendAsync(
             request,
             (server, left, limit) => TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams),

@@ -46,6 +46,11 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
                 or "repairing"
                 or "moving";
 
+    /// <summary>
+    /// Whether the leader has refused a write because of the data or the schema, so that it may accept the same one later.
+    /// </summary>
+    public bool DependsOnData => Code is "constraint" or "sql_error" or "unexpected_rows";
+
     /// <summary>Whether the request has timed out while it waited, not in a statement (<c>SQLITE_INTERRUPT</c>).</summary>
     public bool IsWaitOver => Code == "timeout" && Error?.SqliteCode != 9 && TransactionState != "open";
 

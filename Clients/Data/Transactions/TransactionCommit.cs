@@ -129,7 +129,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
     /// <summary>Sends a write without changes that has the commit's key, to any node.</summary>
     private async Task<bool> WasCommittedAsync(CancellationToken cancellation)
     {
-        var write = new Call(CallKind.Batch, [BoundStatement.Nothing.ForCall()]) { Database = route.Database, Id = _id.ToString() };
+        var write = Cluster.Fence(route.Database, _id.ToString());
         try
         {
             await route.SendAsync(write, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
