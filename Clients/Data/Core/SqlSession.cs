@@ -32,6 +32,9 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     /// </summary>
     public bool CommitEndsLoss { get; init; }
 
+    /// <summary>Whether it continues in the caller's context after a wait. A node's code must, so that the simulator can run it.</summary>
+    public bool KeepsContext { get; init; }
+
     /// <summary>The settings outside of a transaction.</summary>
     public SessionSettings Settings { get; private set; } = settings;
 
@@ -99,9 +102,12 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
             // must stay if a deferred foreign key makes the commit fail.
             (TransactionVerb.Savepoint, _) when IsAutocommit => new SessionStep.Begin(TransactionMode.Deferred, control.Name),
             _ when IsAutocommit => Refuse($"no such savepoint: {control.Name}"),
-            (TransactionVerb.Release, _) when _savepoints?.DepthOf(control.Name) == 0 => Commit(),
+            (TransactionVerb.Release, _) when IsOutermost(control.Name) => Commit(),
             _ => IsLost ? ReportLoss() : _send,
         };
+
+    /// <summary>Whether a savepoint has begun the transaction, so that releasing it commits.</summary>
+    public bool IsOutermost(string savepoint) => _savepoints?.DepthOf(savepoint) == 0;
 
     /// <summary>Whether a statement can share the request of the one before it, because its step would be to send it as it is.</summary>
     public bool MayFollow(StatementShape statement) =>
@@ -154,16 +160,16 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     {
         try
         {
-            var begun = await control("BEGIN IMMEDIATE").ConfigureAwait(false);
-            var written = isFailure(begun) ? begun : await write().ConfigureAwait(false);
-            var committed = isFailure(written) ? written : await control("COMMIT").ConfigureAwait(false);
+            var begun = await control("BEGIN IMMEDIATE").ConfigureAwait(KeepsContext);
+            var written = isFailure(begun) ? begun : await write().ConfigureAwait(KeepsContext);
+            var committed = isFailure(written) ? written : await control("COMMIT").ConfigureAwait(KeepsContext);
             return isFailure(committed) ? committed : written;
         }
         finally
         {
             if (!IsAutocommit)
             {
-                await control("ROLLBACK").ConfigureAwait(false);
+                await control("ROLLBACK").ConfigureAwait(KeepsContext);
             }
         }
     }

@@ -184,7 +184,7 @@ internal static class HranaEndpoints
             results[i] = await RunAsync(items[i], types[i], exchange, request.At(i) with { EndsStream = i == lastStatement });
         }
 
-        var baton = exchange.End();
+        var baton = await exchange.EndAsync();
         await AnswerAsync(context, WriteAsync);
 
         async ValueTask WriteAsync(JsonOutput output)
@@ -335,7 +335,7 @@ internal static class HranaEndpoints
 
         // The baton is the first line, but contains the state after the last step.
         var outcomes = await stream.ExecuteAsync(steps, request);
-        var baton = exchange.End();
+        var baton = await exchange.EndAsync();
         context.Response.ContentType = "application/x-ndjson";
         using var output = new JsonOutput(context);
         var json = output.Json;
@@ -444,8 +444,10 @@ internal static class HranaEndpoints
         /// baton.
         /// </summary>
         /// <returns>The baton; null if the stream is closed.</returns>
-        public string? End()
+        /// <inheritdoc cref="HranaStream.SettleAsync" path="/exception"/>
+        public async Task<string?> EndAsync()
         {
+            await Stream.SettleAsync(Request);
             _isSuspended = !IsClosed;
             return IsClosed ? null : Stream.Suspend().Write(Signer, Stream.Database, Request.ShownToken);
         }

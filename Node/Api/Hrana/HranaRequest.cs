@@ -25,7 +25,7 @@ internal sealed record HranaRequest(
     /// The client's idempotency key for the whole request, or null. With one, the client may send the request again, also to another node:
     /// each of its writes and commits is applied once.
     /// </summary>
-    public string? Key { get; private init; }
+    public string? Key { get; init; }
 
     /// <summary>The idempotency key for a write or transaction that begins at the current statement, or null.</summary>
     public string? StatementKey => Key is null ? null : Key + Position;

@@ -44,8 +44,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         "The transaction was rolled back, because an earlier attempt of this request could not reach its node. Run it again."
     );
 
+    private static readonly Failure _failedEarlier = new(
+        FailureCode.Conflict,
+        "This write has failed or was skipped in an earlier attempt of this request, so no attempt executes it. Nothing was changed; to "
+            + "try it again, use a new key."
+    );
+
     private readonly Dictionary<int, string> _stored = [];
-    private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true };
+    private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
 
     // Why the client's transaction was lost, if it was.
@@ -53,6 +59,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     // The key for the commit of a transaction that has begun in the current request; otherwise null.
     private string? _commitKey;
+
+    // Whether a statement of that transaction has failed or was skipped. If it then commits nothing, another attempt still could.
+    private bool _hasMissedStep;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
@@ -82,6 +91,21 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
     private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
+
+    private UnusedKeys Unused => field ??= new(FenceAsync);
+
+    /// <summary>Makes the errors of a request final; see <see cref="UnusedKeys"/>. Call it after the last statement.</summary>
+    /// <exception cref="RequestRejectedException">That is not possible now.</exception>
+    public Task SettleAsync(HranaRequest request)
+    {
+        if (Unused.IsFenceDue && _transaction is not null && _commitKey is not null)
+        {
+            // Its COMMIT was skipped. It may have the write lock, for which the fence would wait.
+            Lose(_ended, isReported: true);
+        }
+
+        return Unused.EndAsync(request);
+    }
 
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
@@ -183,8 +207,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return;
         }
 
-        var probe = NewWrite(request) with { Statements = [new("SELECT 1", StatementParameters.None)], IsTransaction = true };
-        var result = await backend.WriteAsync(probe, request);
+        var result = await FenceAsync(request.Key, request);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             var isCommitted = failure.Code == FailureCode.IdReused;
@@ -214,6 +237,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
+        var key = KeyOf(shape, request);
         var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
         if (failure is null)
@@ -221,6 +245,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return new HranaOutcome(result, null);
         }
 
+        NoteUnused(key, failure, request);
+        _hasMissedStep = true;
         if (request.Key is not null && MovesBoundary(failure, shape, transaction))
         {
             Lose(failure, isReported: true);
@@ -262,6 +288,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
             var next = request.At(outcomes.Count) with { HasMore = outcomes.Count < steps.Count - 1 };
             outcomes.Add(holds ? await ExecuteAsync(step.Statement, next) : default);
+            if (!holds && request.Key is not null)
+            {
+                NoteUnused(KeyOf(new(step.Statement.Statement.Sql), next, isSkipped: true), failure: null, request);
+                _hasMissedStep = true;
+            }
         }
 
         return outcomes;
@@ -275,9 +306,19 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         for (var (i, hasNext) = (0, statements.MoveNext()); hasNext; i++)
         {
             var statement = new HranaStatement(new(statements.Current.Text, StatementParameters.None), false);
+            var key = request.Key is null ? null : KeyOf(new(statement.Statement.Sql), request.At(i));
             hasNext = statements.MoveNext();
             if ((await ExecuteAsync(statement, request.At(i) with { HasMore = hasNext })).Failure is { } failure)
             {
+                // Another attempt may get past this statement. It then stops at the first write that has a fence.
+                for (var isOpen = !IsAutocommit; key is null && hasNext && request.Key is not null; hasNext = statements.MoveNext())
+                {
+                    var later = new StatementShape(statements.Current.Text);
+                    key = KeyOf(later, request.At(++i), isSkipped: true, isOpen);
+                    NoteUnused(key, failure: null, request);
+                    isOpen &= !EndsTransaction(later);
+                }
+
                 return failure;
             }
         }
@@ -327,6 +368,53 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             ? IsAutocommit && statement.Control?.Verb is TransactionVerb.Begin or TransactionVerb.Savepoint
             : failure.Code == FailureCode.Constraint && (transaction.IsOver || statement.Control is not null);
 
+    /// <summary>The key that a statement would use up if it succeeded now; null if there is none.</summary>
+    /// <param name="isSkipped">Whether it is not executed. Then BEGIN stands for its whole transaction.</param>
+    /// <param name="isOpen">Whether a transaction is open before it; null if it is the stream's next statement.</param>
+    private string? KeyOf(StatementShape statement, HranaRequest request, bool isSkipped = false, bool? isOpen = null) =>
+        (isOpen ?? !IsAutocommit, statement.Control) switch
+        {
+            _ when request.Key is null => null,
+            (false, null) => statement is { IsOfSession: false, IsRead: false } ? request.StatementKey : null,
+            (false, { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.ReadOnly }) when isSkipped =>
+                request.StatementKey,
+            (true, { Verb: not TransactionVerb.Rollback }) when EndsTransaction(statement) => _commitKey,
+            _ => null,
+        };
+
+    private bool EndsTransaction(StatementShape statement) =>
+        statement.Control is { Verb: TransactionVerb.Commit or TransactionVerb.Rollback }
+        || (statement.Control is { Verb: TransactionVerb.Release } release && _session.IsOutermost(release.Name!));
+
+    private void NoteUnused(string? key, Failure? failure, HranaRequest request)
+    {
+        if (request.Key is not null && request.Access.Role >= TokenRole.Write)
+        {
+            Unused.Add(key, failure);
+        }
+    }
+
+    /// <summary>Sends a write without changes. If it succeeds, no other write with its key ever will.</summary>
+    private Task<WriteResult> FenceAsync(string key, HranaRequest request) =>
+        backend.WriteAsync(
+            NewWrite(request) with
+            {
+                Statements = [new("SELECT 1", StatementParameters.None)],
+                IsTransaction = true,
+                IdempotencyKey = key,
+            },
+            request
+        );
+
+    /// <summary>Finds out why a key is used up. Only a fence is taken for the repetition of a fence.</summary>
+    private async Task<Failure> ExplainUsedKeyAsync(string key, HranaRequest request) =>
+        await FenceAsync(key, request) switch
+        {
+            WriteResult.NotDone { Failure.Code: FailureCode.IdReused } => _committedEarlier,
+            WriteResult.NotDone { Failure: var failure } => failure,
+            _ => _failedEarlier,
+        };
+
     /// <summary>Sends a whole transaction as one write; see <see cref="SqlSession.FindWholeTransaction"/>.</summary>
     /// <returns>Null if it has failed without any effect.</returns>
     private async Task<IReadOnlyList<HranaOutcome>?> ExecuteWholeAsync(BatchTransaction whole, HranaRequest request)
@@ -367,6 +455,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                         or FailureCode.Moved
                 } failure
             }:
+                NoteUnused(request.StatementKey, failure, request);
                 _session.Ended(isFailedCommit: true);
 
                 // The other steps are skipped. Clients that read the results in order see this error first.
@@ -429,6 +518,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case SessionStep.Commit:
                 return await CommitAsync(request);
             case SessionStep.RollBack:
+                NoteUnused(_hasMissedStep ? _commitKey : null, failure: null, request);
                 DropTransaction();
                 _session.Ended();
                 return Nothing;
@@ -567,6 +657,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, refusal);
         }
 
+        // Also if it fails, because the transaction's COMMIT must then get a fence.
+        var mayWrite = begin.Mode != TransactionMode.ReadOnly;
+        (_commitKey, _hasMissedStep) = (mayWrite ? request.StatementKey : null, false);
+        if (_commitKey is not null && await Unused.FenceAsync(request) is { } unsettled)
+        {
+            return (null, unsettled);
+        }
+
         var transaction = backend.OpenTransaction(
             new()
             {
@@ -585,7 +683,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, failure);
         }
 
-        (_transaction, _commitKey) = (transaction, request.StatementKey);
+        _transaction = transaction;
         _session.Began(begin);
         return Nothing;
     }
@@ -616,17 +714,25 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             _session.Ended(isFailedCommit: result is WriteResult.NotDone);
         }
 
-        return result switch
+        switch (result, _commitKey)
         {
-            // Only one attempt can continue a baton's transaction. So its key was used by FindEarlierCommitAsync, not by a commit.
-            WriteResult.NotDone { Failure.Code: FailureCode.IdReused } when _commitKey is null => (null, _fenced),
-            WriteResult.NotDone { Failure: var failure } => (null, ExplainCommit(failure)),
-            _ => Nothing,
-        };
-    }
+            case (WriteResult.NotDone { Failure.Code: FailureCode.IdReused }, var key):
+                // Only one attempt can continue a baton's transaction. So its key was used by FindEarlierCommitAsync, not by a commit.
+                return (null, key is null ? _fenced : await ExplainUsedKeyAsync(key, request));
+            case (WriteResult.NotDone { Failure: var failure }, _):
+                return (null, failure);
+            case (WriteResult.Done { Results: [] }, var key):
+                // A commit without writes uses no key.
+                NoteUnused(_hasMissedStep ? key : null, failure: null, request);
+                break;
+            case (_, { } used):
+                Unused.Remove(used);
+                _commitKey = null;
+                break;
+        }
 
-    /// <summary>The usual error for a used key advises to run the transaction again with a new one.</summary>
-    private static Failure ExplainCommit(Failure failure) => failure.Code == FailureCode.IdReused ? _committedEarlier : failure;
+        return Nothing;
+    }
 
     /// <summary>Executes a statement outside of a transaction.</summary>
     private async Task<(StatementResult? Result, Failure? Failure)> RunAloneAsync(
@@ -656,11 +762,15 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         return await WriteAsync(write, request) switch
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
-            WriteResult.NotDone { Failure.Code: FailureCode.TooLarge } when request.Key is not null => await _session.RunAsTransactionAsync(
-                () => RunAsync(statement, shape, request),
-                sql => RunAsync(new(sql, StatementParameters.None), new(sql), request),
-                outcome => outcome.Failure is not null
-            ),
+
+            // After a fence, the statement cannot be committed. In a transaction, it most likely gets the same error as before.
+            WriteResult.NotDone { Failure: var failure }
+                when request.Key is not null && (failure.Code == FailureCode.TooLarge || ReferenceEquals(failure, _failedEarlier)) =>
+                await _session.RunAsTransactionAsync(
+                    () => RunAsync(statement, shape, request),
+                    sql => RunAsync(new(sql, StatementParameters.None), new(sql), request),
+                    outcome => outcome.Failure is not null
+                ),
             WriteResult.NotDone { Failure: var failure } => (null, failure),
             var result => throw new System.Diagnostics.UnreachableException(result.GetType().Name),
         };
@@ -668,6 +778,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
     {
+        if (request.Key is not null && await Unused.FenceAsync(request) is { } unsettled)
+        {
+            return new WriteResult.NotDone(unsettled);
+        }
+
         var result = await backend.WriteAsync(write, request);
         _counters = result switch
         {
@@ -681,7 +796,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             WriteResult.Done { Results: var results } when results.Count < write.Statements.Count => new WriteResult.NotDone(
                 _committedEarlier
             ),
-            WriteResult.NotDone notDone => notDone with { Failure = ExplainCommit(notDone.Failure) },
+            WriteResult.NotDone { Failure.Code: FailureCode.IdReused } => new WriteResult.NotDone(
+                await ExplainUsedKeyAsync(write.IdempotencyKey!, request)
+            ),
             _ => result,
         };
     }

@@ -99,6 +99,7 @@ internal static class StatelessEndpoints
     {
         var statement = HranaJson.ReadStatement(HranaJson.Member(body, "stmt") ?? throw new HranaException("\"stmt\" is missing."), stream);
         var (result, failure) = await stream.ExecuteAsync(statement, request);
+        await stream.SettleAsync(request);
         return failure is null
             ? AsResult((output, elapsedMs) => HranaJson.WriteResultAsync(output, result!, statement.WantRows, elapsedMs))
             : throw new HranaException(failure);
@@ -108,6 +109,7 @@ internal static class StatelessEndpoints
     {
         var steps = HranaJson.ReadBatch(HranaJson.Member(body, "batch"), stream);
         var outcomes = await stream.ExecuteAsync(steps, request);
+        await stream.SettleAsync(request);
         return AsResult((output, elapsedMs) => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
     }
 
@@ -148,6 +150,7 @@ internal static class StatelessEndpoints
             .. all.Select((s, i) => new HranaStep(i == 0 ? null : new HranaCondition.Ok(i - 1), new(s, WantRows: true))),
         ];
         var outcomes = await stream.ExecuteAsync(steps, request);
+        await stream.SettleAsync(request);
         if (outcomes.FirstOrDefault(o => o.Failure is not null).Failure is { } failure)
         {
             throw new HranaException(failure);

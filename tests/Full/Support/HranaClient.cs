@@ -35,6 +35,15 @@ internal sealed class HranaClient(ProcessNode node, string database = "main")
     /// <summary>Sends a request of a pipeline, and returns its result.</summary>
     public async Task<JsonElement> SendAsync(object request)
     {
+        var answer = await PostAsync(request);
+        answer.IsOk.Should().BeTrue(answer.Text);
+        Baton = answer.Json.GetProperty("baton").GetString();
+        return answer.Json.GetProperty("results")[0];
+    }
+
+    /// <summary>Sends a request that may be rejected as a whole. The baton stays the same.</summary>
+    public Task<Answer> PostAsync(object request)
+    {
         var body = JsonSerializer.Serialize(new { baton = Baton, requests = (object[])[request] });
         var message = new HttpRequestMessage(HttpMethod.Post, $"/db/{database}/v2/pipeline") { Content = new StringContent(body) };
         if (Key is not null)
@@ -42,9 +51,6 @@ internal sealed class HranaClient(ProcessNode node, string database = "main")
             message.Headers.Add("Idempotency-Key", Key);
         }
 
-        var answer = await Node.SendAsync(message);
-        answer.IsOk.Should().BeTrue(answer.Text);
-        Baton = answer.Json.GetProperty("baton").GetString();
-        return answer.Json.GetProperty("results")[0];
+        return Node.SendAsync(message);
     }
 }

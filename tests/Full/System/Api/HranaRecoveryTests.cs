@@ -97,6 +97,140 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
     }
 
+    [Theory]
+    [InlineData("branch_alone", "INSERT INTO account SELECT sum(amount) - 100 FROM deposit")]
+    [InlineData("branch_of_transaction", "BEGIN;INSERT INTO account SELECT sum(amount) - 100 FROM deposit;COMMIT")]
+    public async Task Repeated_batch_with_a_key_takes_the_same_branch_although_the_data_has_changed(string database, string withdrawal)
+    {
+        var stream = await OpenAsync(database);
+        var other = new HranaClient(api.Cluster.Master, database);
+        await ExecuteAsync(other, "CREATE TABLE account (balance CHECK (balance >= 0))", "CREATE TABLE deposit AS SELECT 0 AS amount");
+        var statements = withdrawal.Split(';');
+        var last = statements.Length - 1;
+        object failed = new { type = "not", cond = new { type = "ok", step = last } };
+        object[] steps =
+        [
+            .. statements.Select((sql, i) => new { stmt = new { sql }, condition = i == 0 ? null : new { type = "ok", step = i - 1 } }),
+            new { stmt = new { sql = "INSERT INTO t VALUES ('paid')" }, condition = new { type = "ok", step = last } },
+            new { stmt = new { sql = "ROLLBACK" }, condition = failed },
+            new { stmt = new { sql = "INSERT INTO t VALUES ('refused')" }, condition = failed },
+        ];
+        stream.Key = "key";
+        await stream.SendAsync(new { type = "batch", batch = new { steps } });
+        await ExecuteAsync(other, "INSERT INTO deposit VALUES (500)");
+
+        stream.Baton = null;
+        await stream.SendAsync(new { type = "batch", batch = new { steps } });
+
+        (await stream.ExecuteAsync("SELECT group_concat(a), (SELECT count(*) FROM account) FROM t")).Should().Be("refused 0");
+    }
+
+    [Theory]
+    [InlineData("missed_rollback", "ROLLBACK", "SELECT 1", "refused")]
+    [InlineData("missed_empty_commit", "SELECT 1", "SELECT 1", "refused")]
+    [InlineData("missed_commit", "SELECT 1", "INSERT INTO t VALUES ('other')", "other,refused")]
+    public async Task Statement_that_has_failed_in_a_transaction_with_a_key_is_not_committed_by_another_attempt(
+        string database,
+        string afterError,
+        string next,
+        string rows
+    )
+    {
+        var stream = await OpenAsync(database);
+        var other = new HranaClient(api.Cluster.Master, database);
+        await ExecuteAsync(other, "INSERT INTO t (rowid, a) VALUES (0, 'obstacle')");
+        var failed = new { type = "error", step = 1 };
+        object[] steps =
+        [
+            new { stmt = new { sql = "BEGIN IMMEDIATE" } },
+            new { stmt = new { sql = "INSERT INTO t (rowid, a) VALUES (0, 'done')" } },
+            new { stmt = new { sql = afterError }, condition = failed },
+            new { stmt = new { sql = next } },
+            new { stmt = new { sql = "COMMIT" }, condition = new { type = "not", cond = new { type = "is_autocommit" } } },
+            new { stmt = new { sql = "INSERT INTO t VALUES ('refused')" }, condition = failed },
+        ];
+        stream.Key = "key";
+        await stream.SendAsync(new { type = "batch", batch = new { steps } });
+        await ExecuteAsync(other, "DELETE FROM t WHERE rowid = 0");
+
+        await stream.PostAsync(new { type = "batch", batch = new { steps } });
+
+        (await other.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be(rows);
+    }
+
+    [Theory]
+    [InlineData("read_alone", "{0}; INSERT INTO t VALUES (1)")]
+    [InlineData("read_before_begin", "{0}; BEGIN; INSERT INTO t VALUES (1); COMMIT")]
+    [InlineData("read_in_transaction", "BEGIN; {0}; INSERT INTO t VALUES (1); COMMIT")]
+    [InlineData("read_before_rollback", "BEGIN; {0}; ROLLBACK; INSERT INTO t VALUES (1)")]
+    public async Task Script_with_a_key_stays_failed_after_its_read_has_failed(string database, string script)
+    {
+        var stream = await OpenAsync(database);
+        var other = new HranaClient(api.Cluster.Master, database);
+        await ExecuteAsync(other, "CREATE TABLE input AS SELECT 'no JSON' AS text");
+        var request = new { type = "sequence", sql = script.Replace("{0}", "SELECT json(text) FROM input") };
+        stream.Key = "key";
+        (await stream.SendAsync(request)).ToString().Should().Contain("malformed JSON");
+        await ExecuteAsync(other, "UPDATE input SET text = '1'");
+
+        stream.Baton = null;
+        (await stream.SendAsync(request)).ToString().Should().Contain("was skipped in an earlier attempt");
+
+        (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+    }
+
+    [Fact]
+    public async Task Write_with_a_key_stays_too_large_after_there_is_room()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(0, "--max-database", $"{1 << 20}");
+        var (stream, other) = (new HranaClient(cluster.Master) { Key = "key" }, new HranaClient(cluster.Master));
+        const string Insert = "INSERT INTO t VALUES (zeroblob(600000))";
+        await ExecuteAsync(other, "CREATE TABLE t (a)", Insert);
+        (await stream.ExecuteAsync(Insert)).Should().Contain("--max-database");
+        await ExecuteAsync(other, "DELETE FROM t");
+
+        stream.Baton = null;
+        (await stream.ExecuteAsync(Insert)).Should().Contain("has failed or was skipped in an earlier attempt");
+
+        (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+    }
+
+    [Fact]
+    public async Task Write_with_a_key_that_waits_too_long_names_the_lock_and_can_be_sent_again()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(0, "--timeout", "2s", "--transaction-idle", "60s");
+        var (stream, other) = (new HranaClient(cluster.Master) { Key = "key" }, new HranaClient(cluster.Master));
+        await ExecuteAsync(other, "CREATE TABLE t (a)", "BEGIN IMMEDIATE");
+
+        (await stream.ExecuteAsync("INSERT INTO t VALUES (1)")).Should().Contain("transaction");
+
+        await ExecuteAsync(other, "COMMIT");
+        await ExecuteAsync(stream, "INSERT INTO t VALUES (1)");
+    }
+
+    [Theory]
+    [InlineData("overtaken_commit", "INSERT INTO t VALUES ('once')")]
+    [InlineData("overtaken_statement", "INSERT INTO t (rowid, a) VALUES (1, 'once')")]
+    public async Task Repeated_batch_takes_no_branch_after_a_transaction_that_an_earlier_attempt_has_committed(string database, string sql)
+    {
+        var stream = await OpenAsync(database);
+        object[] steps =
+        [
+            new { stmt = new { sql = "BEGIN IMMEDIATE" } },
+            new { stmt = new { sql } },
+            new { stmt = new { sql = "COMMIT" } },
+            new { stmt = new { sql = "INSERT INTO t VALUES ('compensated')" }, condition = new { type = "error", step = 2 } },
+        ];
+        stream.Key = "key";
+
+        // The first attempt ends after its commit, as if its node had failed there.
+        await stream.SendAsync(new { type = "batch", batch = new { steps = steps[..3] } });
+        var answer = await stream.PostAsync(new { type = "batch", batch = new { steps } });
+
+        answer.Json.GetProperty("code").GetString().Should().Be("id_reused");
+        (await stream.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be("once");
+    }
+
     [Fact]
     public async Task Repeated_script_says_that_its_transaction_was_committed()
     {
