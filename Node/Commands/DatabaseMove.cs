@@ -69,6 +69,11 @@ internal enum MoveStep : byte
 
     /// <summary>From <see cref="MoveState.Moved"/> to no move, once the file is gone. It also revokes the database's tokens.</summary>
     Forget = 5,
+
+    /// <summary>
+    /// From <see cref="MoveState.Moved"/> to no move, while the file is there. Only an operator knows that the target is lost.
+    /// </summary>
+    TakeBack = 6,
 }
 
 /// <summary>Changes the state of a move. It fails unless the database's move has this id and the state that the step needs.</summary>
@@ -77,6 +82,8 @@ internal enum MoveStep : byte
 /// <param name="Step">The change.</param>
 internal sealed record MoveOperation(string Name, Guid Id, MoveStep Step) : Operation
 {
+    public override int Protocol => Step == MoveStep.TakeBack ? ProtocolVersion.RowHashes : ProtocolVersion.First;
+
     /// <summary>For <see cref="MoveStep.Fence"/>, the id of the target.</summary>
     public Guid OtherCluster { get; init; }
 

@@ -27,6 +27,10 @@ internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied
     /// <summary>The saved queries of all databases, sorted by database and name.</summary>
     public IReadOnlyList<SavedQuery> SavedQueries => applied.SavedQueries;
 
+    /// <summary>The moves of databases whose files are still or already here, sorted by name. These accept no writes.</summary>
+    public IEnumerable<KeyValuePair<string, DatabaseMove>> UnfinishedMoves =>
+        applied.Rules.Moves.Where(move => databases.Names.Contains(move.Key)).OrderBy(move => move.Key, StringComparer.Ordinal);
+
     /// <summary>Whether a database is one of the <see cref="Names"/>.</summary>
     public bool Contains(string database) => !DatabaseName.IsStaging(database) && databases.Names.Contains(database);
 

@@ -62,6 +62,10 @@ internal static class StatusTool
             if (!settings.Csv)
             {
                 ToolConsole.Create(output).Line(summary.Text, new(summary.IsGood ? Color.Green : Color.Red));
+                if (ClusterDiagnosis.Moves(status) is { Ok: false } moves)
+                {
+                    ToolConsole.Create(output).Line($"{moves.Detail} {moves.Advice}", new(Color.Yellow));
+                }
             }
         }
 
@@ -103,7 +107,8 @@ internal static class StatusTool
                         live.UpdateTarget(
                             new Rows(
                                 StatusTable.Of(summary).ToTable(),
-                                new Text(summary.Text, new(summary.IsGood ? Color.Green : Color.Red))
+                                new Text(summary.Text, new(summary.IsGood ? Color.Green : Color.Red)),
+                                new Text(ClusterDiagnosis.Moves(status) is { Ok: false } moves ? moves.Detail : "", new(Color.Yellow))
                             )
                         );
                     },

@@ -23,14 +23,13 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
         await LiftFenceAsync(cancellation);
         using var target = await MoveSide.OpenAsync(Name, to, cancellation);
         var (here, there) = await SettleAsync(target, cancellation);
-        if (here.State == MoveAnswer.Moved && here.OtherCluster == there.Cluster)
+        if (here.State == MoveAnswer.Moved && here.Cluster != there.Cluster)
         {
-            return here;
+            return here.OtherCluster == there.Cluster ? here : throw NotTheTarget(here, there);
         }
 
         var obstacle =
             here.Cluster == there.Cluster ? "The source and the target are the same cluster"
-            : here.State == MoveAnswer.Moved ? $"The database \"{Name}\" has already moved to {here.Address}"
             : here.State == MoveAnswer.Arriving ? $"The database \"{Name}\" is still being moved to the source"
             : !here.Exists ? $"The database \"{Name}\" does not exist"
             : there.Exists ? $"The target already has a database \"{Name}\""
@@ -45,7 +44,38 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
     {
         await LiftFenceAsync(cancellation);
         using var target = await MoveSide.OpenAsync(Name, to, cancellation);
-        return (await SettleAsync(target, cancellation)).Source;
+        var (here, there) = await SettleAsync(target, cancellation);
+        return here.State == MoveAnswer.Moved && here.OtherCluster != there.Cluster ? throw NotTheTarget(here, there) : here;
+    }
+
+    /// <summary>Lets the source serve a database again whose move is committed, but whose target has lost it.</summary>
+    /// <param name="isConfirmed">Whether the operator has confirmed that. No cluster can: the target may only be unreachable.</param>
+    public async Task<MoveAnswer> TakeBackAsync(bool isConfirmed, CancellationToken cancellation)
+    {
+        var here = await source.ReadAsync(cancellation);
+        var obstacle =
+            here.State != MoveAnswer.Moved ? $"The database \"{Name}\" has not moved away; to undo an unfinished move, use --cancel"
+            : !here.Exists
+                ? $"The move of \"{Name}\" is complete, and this cluster no longer has its file; use --forget, and restore a backup"
+            : await IsAtTargetAsync(here, cancellation)
+                ? $"The target still has \"{Name}\", or has moved it on; finish the move as docs/tools.md describes"
+            : !isConfirmed
+                ? $"If the cluster at {here.Address} ever serves \"{Name}\" again, both accept writes, and the writes that it has accepted "
+                    + "are not here. If its copy is gone for ever, add --force"
+            : null;
+        if (obstacle is not null)
+        {
+            throw new ToolException($"{obstacle}. Nothing was changed.", ExitCode.Failure);
+        }
+
+        await source.TryStepAsync(MoveRequest.TakeBack, here.Id, cancellation);
+        return await source.ReadAsync(cancellation) is { State: null, Exists: true } taken
+            ? taken
+            : throw new ToolException(
+                $"The database \"{Name}\" was not taken back: another run has changed its move, or the upgrade of this cluster is not "
+                    + "complete. See distdb doctor.",
+                ExitCode.Failure
+            );
     }
 
     /// <summary>Removes the forwarding address of a completed move, so that the name is free again.</summary>
@@ -127,6 +157,38 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
         }
     }
 
+    /// <summary>
+    /// Whether the target of a move has a database of this name, or its address. Ids prove nothing: a recovered cluster has a new one.
+    /// </summary>
+    private async Task<bool> IsAtTargetAsync(MoveAnswer here, CancellationToken cancellation)
+    {
+        var settings = to.Urls.Count > 0 ? to : to with { Urls = [.. here.Address!.Split(',').Select(address => new Uri(address))] };
+        try
+        {
+            using var target = await MoveSide.OpenAsync(Name, settings, cancellation);
+            return await target.ReadAsync(cancellation) is { Exists: true } or { State: MoveAnswer.Moved };
+        }
+        catch (NodeUnreachableException e)
+        {
+            await notes.WriteLineAsync(e.Message);
+            return false;
+        }
+    }
+
+    /// <summary>The error for a committed move whose target is not the cluster that this run has reached.</summary>
+    private ToolException NotTheTarget(MoveAnswer here, MoveAnswer there) =>
+        new(
+            $"The database \"{Name}\" has already moved to {here.Address}, but the cluster in --to is another one than its target. "
+                + "Nothing was changed."
+                + (here.Exists, there.Exists) switch
+                {
+                    (true, false) => " If the target was lost or started empty, no cluster serves the database; use --take-back.",
+                    (true, true) => " That cluster has a database of this name; if it is the recovered target, see docs/tools.md.",
+                    _ => "",
+                },
+            ExitCode.Failure
+        );
+
     /// <summary>Says what has become of a database that this run has not moved.</summary>
     private string Describe(MoveAnswer here) =>
         here.State switch
@@ -190,8 +252,8 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
         {
             throw new ToolException(
                 $"The move of \"{Name}\" is committed, but the target no longer has the database. The source keeps its file, which "
-                    + $"'distdb backup' of all databases contains. To delete it, send the step \"delete\" with the id {id} to "
-                    + $"POST /moves/{Name}.",
+                    + $"'distdb backup' of all databases contains. To serve it here again, use --take-back. To delete it, send the "
+                    + $"step \"delete\" with the id {id} to POST /moves/{Name}.",
                 ExitCode.Failure
             );
         }

@@ -29,6 +29,11 @@ internal static class MoveTool
         {
             Description = "Remove the forwarding address and the tokens that a completed move has left in the source",
         };
+        var takeBack = new Option<bool>("--take-back")
+        {
+            Description = "Serve the database here again, because the target was lost before a committed move was completed",
+        };
+        var force = new Option<bool>("--force") { Description = "With --take-back, confirm that the target's copy is gone for ever" };
         var connection = new ConnectionOptions();
         var command = new Command(
             "move",
@@ -49,15 +54,29 @@ internal static class MoveTool
             ca,
             cancel,
             forget,
+            takeBack,
+            force,
         };
         connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
             {
                 var (settings, console, targets) = (connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(to) ?? []);
-                if (parsed.GetValue(forget) ? targets is not [] || parsed.GetValue(cancel) : targets is [])
+                if (
+                    (
+                        targets.Length > 0,
+                        parsed.GetValue(cancel),
+                        parsed.GetValue(forget),
+                        parsed.GetValue(takeBack),
+                        parsed.GetValue(force)
+                    )
+                    is not ((true, _, false, false, false) or (false, false, true, false, false) or (_, false, false, true, _))
+                )
                 {
-                    throw new ToolException("Use either --to, with or without --cancel, or --forget.", ExitCode.WrongUsage);
+                    throw new ToolException(
+                        "Use either --to, with or without --cancel, or --forget, or --take-back with or without --to and --force.",
+                        ExitCode.WrongUsage
+                    );
                 }
 
                 var target = settings with
@@ -71,6 +90,7 @@ internal static class MoveTool
                 var forwarding = string.Join<Uri>(',', parsed.GetValue(address) is [_, ..] given ? given : targets);
                 var state = await (
                     parsed.GetValue(forget) ? move.ForgetAsync(cancellation)
+                    : parsed.GetValue(takeBack) ? move.TakeBackAsync(parsed.GetValue(force), cancellation)
                     : parsed.GetValue(cancel) ? move.CancelAsync(cancellation)
                     : move.RunAsync(forwarding, cancellation)
                 );

@@ -49,6 +49,25 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    public async Task Lagging_node_does_not_refuse_a_feed_for_a_move_that_was_taken_back()
+    {
+        await using var source = await TenantCluster.StartAsync();
+        await using var target = await ScenarioCluster.FormAsync(null, size: 1);
+        var id = await FenceAsync(source, target);
+        Done(await StepAsync(source, id, MoveStep.Commit));
+        await source.SettleAsync();
+        (await source[2].Moves.FindRefusalAsync("b", passesFence: true, default))!.Code.Should().Be(FailureCode.Moved);
+        var late = source.Network.Hold(letter => letter.To == 2);
+        Done(await StepAsync(source, id, MoveStep.TakeBack));
+
+        var refusal = source[2].Moves.FindRefusalAsync("b", passesFence: true, default);
+        late.Release();
+
+        (await refusal).Should().BeNull();
+        await RequireAsync(source, write: null, read: null);
+    }
+
+    [Scenario]
     public async Task Lagging_node_does_not_send_a_strong_read_after_an_earlier_database_of_that_name()
     {
         await using var source = await TenantCluster.StartAsync();

@@ -110,7 +110,7 @@ public sealed class ProtocolVersionTests
             .Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType != t)
             .Should()
-            .HaveCount(14, "the first version has these, and older nodes would stop at any other");
+            .HaveCount(13, "the first version has these and the steps of a move, and older nodes would stop at any other");
 
     private static Task UntilCurrentAsync(ScenarioCluster cluster) =>
         cluster.UntilAsync(

@@ -28,13 +28,7 @@ internal static class MoveEndpoints
     {
         var name = ReadName(database);
         var (move, exists, failure) = await moves.ReadAsync(name, context.RequestAborted);
-        var state = move?.State switch
-        {
-            MoveState.Leaving => MoveAnswer.Leaving,
-            MoveState.Moved => MoveAnswer.Moved,
-            MoveState.Arriving => MoveAnswer.Arriving,
-            _ => null,
-        };
+        var state = move is null ? null : MoveAnswer.NameOf(move.State);
         return failure is null
             ? Results.Json(
                 new MoveAnswer(name, topology.ClusterId, exists, state, move?.Id, move?.OtherCluster, move?.Address),
@@ -82,8 +76,9 @@ internal static class MoveEndpoints
                 },
                 MoveRequest.Activate => new MoveOperation(name, move, MoveStep.Activate),
                 MoveRequest.Forget => new MoveOperation(name, move, MoveStep.Forget),
+                MoveRequest.TakeBack => new MoveOperation(name, move, MoveStep.TakeBack),
                 MoveRequest.Delete => new DropDatabaseOperation(name, IfExists: false) { Move = move },
-                _ => throw Bad("\"step\" must be fence, cancel, commit, activate, delete or forget"),
+                _ => throw Bad("\"step\" must be fence, cancel, commit, activate, delete, forget or take_back"),
             };
             var caller = ClientAccess.Of(context).BeginChange();
             return (move, await writes.SubmitAsync(operation, caller, context.RequestAborted));
@@ -167,6 +162,15 @@ internal sealed record MoveAnswer(string Database, Guid Cluster, bool Exists, st
     public const string Leaving = "leaving";
     public const string Moved = "moved";
     public const string Arriving = "arriving";
+
+    /// <summary>The name of a state in the API.</summary>
+    public static string NameOf(MoveState state) =>
+        state switch
+        {
+            MoveState.Leaving => Leaving,
+            MoveState.Moved => Moved,
+            _ => Arriving,
+        };
 }
 
 /// <summary>The body of <c>POST /moves/{database}</c>.</summary>
@@ -190,6 +194,7 @@ internal sealed record MoveRequest(
     public const string Activate = "activate";
     public const string Delete = "delete";
     public const string Forget = "forget";
+    public const string TakeBack = "take_back";
 }
 
 /// <summary>The response of <c>POST /moves/{database}</c>.</summary>

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using DistDb.Node.Api.Admin;
 using DistDb.Node.Disk;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 
 namespace DistDb.Node.Api.Status;
@@ -62,7 +64,10 @@ internal static class ClusterDiagnosis
                     ? null
                     : "Start nodes that are down. For one that is not ready, distdb health --url and its log have the reason."
             ),
+            Majority(status),
+            Master(status),
             Writes(nodes),
+            Moves(status),
             Check(
                 "lag",
                 nodes,
@@ -183,6 +188,64 @@ internal static class ClusterDiagnosis
             ),
         ];
     }
+
+    /// <summary>Checks for moves that have stopped the writes to a database, as far as the node with the latest entries knows.</summary>
+    public static Diagnosis Moves(ClusterStatus status)
+    {
+        var moves = status.Nodes.Where(n => n.Reachable).Select(n => n.Status).MaxBy(n => n?.AppliedIndex)?.Moves ?? [];
+        return moves.Count == 0
+            ? new("moves", Ok: true, "No move of a database is unfinished.", null)
+            : new(
+                "moves",
+                Ok: false,
+                string.Join(' ', moves.Take(NamedDatabasesMax).Select(Describe))
+                    + (moves.Count > NamedDatabasesMax ? " There are more." : ""),
+                "Unless distdb move is still running, run it again, or with --cancel."
+                    + (moves.Any(m => m.State == MoveAnswer.Moved) ? " If the target is lost, use --take-back." : "")
+            );
+
+        static string Describe(MoveStatus move) =>
+            move.State switch
+            {
+                MoveAnswer.Leaving => $"\"{move.Database}\" is being moved to {move.Address}, and accepts no writes.",
+                MoveAnswer.Moved => $"\"{move.Database}\" has left for {move.Address}, which may not serve it yet.",
+                _ => $"\"{move.Database}\" is being moved to this cluster, and serves no requests yet.",
+            };
+    }
+
+    /// <summary>Distinguishes voters that are down, and may return, from those that have returned without their logs.</summary>
+    private static Diagnosis Majority(ClusterStatus status)
+    {
+        var voters = status.Nodes.Where(n => n.Suffrage == "voter").ToList();
+        var hasHistory = status.Nodes.Any(n => n is { Reachable: true, Status.ClusterId: not null });
+        var empty = voters.Where(n => hasHistory && n is { Reachable: true, Status: { Suffrage: "none", LastLogIndex: 0 } }).ToList();
+        var (votingCount, needed) = (voters.Count(n => n.Reachable) - empty.Count, Quorum.Size(voters.Count));
+        if (voters.Count == 0 || votingCount >= needed)
+        {
+            return new("majority", Ok: true, $"{votingCount} of {voters.Count} voters are available.", null);
+        }
+
+        var lost = string.Concat(empty.Select(n => $" Node {n.Id} has lost its log, and cannot vote."));
+        return new(
+            "majority",
+            Ok: false,
+            $"Only {votingCount} of {voters.Count} voters are available, and writes need {needed}.{lost}",
+            voters.Count - empty.Count >= needed
+                    ? "Start the voters that are down. If they will never return, make a new cluster from a survivor with distdb recover."
+                : voters.Count == 2 ? $"Start node {empty[0].Id} once with --rebuild."
+                : "The majority is lost for good. Make a new cluster from a survivor with distdb recover; see docs/runbook.md."
+        );
+    }
+
+    private static Diagnosis Master(ClusterStatus status) =>
+        status.Nodes.Count == 0 || status.Nodes.Any(n => n.Id == status.Master && n.Reachable)
+            ? new("master", Ok: true, $"Node {status.Master} is the master.", null)
+            : new(
+                "master",
+                Ok: false,
+                $"Node {status.Master}, the master, is down. Restores fail, and so do schema changes if only the master accepts them.",
+                "Start it, or make another node the master with distdb promote <id>."
+            );
 
     /// <summary>Null if the disk has enough room. The warning comes while a copy of the databases still fits.</summary>
     private static string? DescribeDisk(MachineStatus? machine, long databaseBytes) =>

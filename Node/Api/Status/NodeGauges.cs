@@ -199,6 +199,7 @@ internal sealed class NodeGauges
         Gauge("distdb.disk.stalled", "1 if log entries wait for room on the node's disk.", () => _monitor.View.DiskRoom.IsStalled ? 1 : 0);
         Gauge("distdb.disk.hanging", "1 if the node's disk has stopped completing its operations.", () => Bit(_monitor.View.IsDiskHanging));
         Gauge("distdb.databases", "Number of databases.", () => Picture.Databases!.Count);
+        Gauge("distdb.databases.moving", "Databases whose move is not finished, at most 100.", () => Picture.Moves?.Count ?? 0);
         Gauge("distdb.databases.open", "Number of open databases.", () => Sample.Storage.OpenDatabases);
         Gauge("distdb.sqlite.memory", "Memory used by SQLite, mostly for page caches.", () => SqliteLibrary.MemoryBytes, "By");
         Gauge("distdb.sqlite.memory.limit", "Soft limit for the memory used by SQLite.", () => SqliteLibrary.MemoryBytesSoftMax, "By");

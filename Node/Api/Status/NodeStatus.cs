@@ -69,6 +69,9 @@ internal sealed record NodeStatus
     /// <summary>This node's log archive; null if it has none, and for tokens that are limited to some databases.</summary>
     public ArchiveStatus? Archive { get; init; }
 
+    /// <summary>The first 100 moves to or from other clusters that are not finished; null if there are none.</summary>
+    public IReadOnlyList<MoveStatus>? Moves { get; init; }
+
     /// <summary>On the leader, the databases whose writes are blocked; null if there are none.</summary>
     public IReadOnlyList<BlockedWritesStatus>? BlockedWrites { get; init; }
 
@@ -103,6 +106,7 @@ internal sealed record NodeStatus
             {
                 Databases = Databases?.Where(d => access.MayUse(d.Name)).ToList(),
                 BlockedWrites = BlockedWrites?.Where(b => access.MayUse(b.Database)).ToList() is [_, ..] visible ? visible : null,
+                Moves = Moves?.Where(m => access.MayUse(m.Database)).ToList() is [_, ..] own ? own : null,
                 Machine = null,
                 Backups = null,
                 Archive = null,
@@ -150,6 +154,11 @@ internal sealed record PeerStatus(
     string? Problem,
     double? LagS = null
 );
+
+/// <summary>A move that is not finished. Its database accepts no writes in this cluster.</summary>
+/// <param name="State"><c>leaving</c> and <c>moved</c> at the source, <c>arriving</c> at the target.</param>
+/// <param name="Address">The target's nodes, separated by commas; null at the target.</param>
+internal sealed record MoveStatus(string Database, string State, string? Address);
 
 /// <summary>The writes and transactions that wait for a database on the leader.</summary>
 /// <param name="Count">How many wait; zero if they have just timed out.</param>

@@ -1,7 +1,9 @@
 using System.Diagnostics;
 using System.Text.Json;
+using DistDb.Node.Api.Admin;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Backups;
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
@@ -20,6 +22,8 @@ internal sealed class StatusBuilder(
 {
     /// <summary>An error can quote a long response of a store, and the status is sent several times a second.</summary>
     private const int ReasonLengthMax = 1000;
+
+    private const int MovesMax = 100;
 
     private readonly long _started = Stopwatch.GetTimestamp();
     private readonly CommitTimes _commits = new(timeouts.Time);
@@ -61,6 +65,7 @@ internal sealed class StatusBuilder(
             Archive = view.Archive is { } a
                 ? new(a.Target, a.Interval.TotalSeconds, _commits.SecondsBehind(a.Index.Value), Shorten(a.LastFailure))
                 : null,
+            Moves = local.UnfinishedMoves.Take(MovesMax).Select(m => StatusOf(m.Key, m.Value)).ToList() is [_, ..] moves ? moves : null,
             BlockedWrites = view.BlockedWrites is [_, ..] blocked
                 ? [.. blocked.Select(b => new BlockedWritesStatus(b.Database, b.Count, Math.Round(b.Longest.TotalSeconds, 1), b.BlockedBy))]
                 : null,
@@ -100,6 +105,9 @@ internal sealed class StatusBuilder(
             topology.Leader?.Value,
             [.. topology.Membership.Members.Select(m => m.Id == topology.Self ? Self(listsDatabases) : Member(m))]
         );
+
+    private static MoveStatus StatusOf(string database, DatabaseMove move) =>
+        new(database, MoveAnswer.NameOf(move.State), move.State == MoveState.Arriving ? null : move.Address);
 
     private static FailureStatus? Shorten(FailureStatus? failure) =>
         failure is null ? null : failure with { Reason = failure.Reason[..Math.Min(failure.Reason.Length, ReasonLengthMax)] };

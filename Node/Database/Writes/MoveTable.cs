@@ -49,6 +49,7 @@ internal sealed class MoveTable(Connection connection)
             MoveOperation { Step: MoveStep.Cancel or MoveStep.Commit, Id: var id } => Is(id, MoveState.Leaving),
             MoveOperation { Step: MoveStep.Activate, Id: var id } => Is(id, MoveState.Arriving),
             MoveOperation { Step: MoveStep.Forget, Id: var id } => Is(id, MoveState.Moved) && !exists,
+            MoveOperation { Step: MoveStep.TakeBack, Id: var id } => Is(id, MoveState.Moved) && exists,
             LoadDatabaseOperation { Arrival: not null } => !exists,
             DropDatabaseOperation { Move: { } id } => exists && (Is(id, MoveState.Moved) || Is(id, MoveState.Arriving)),
             CreateDatabaseOperation => move is null || exists,

@@ -34,6 +34,7 @@ public sealed class ClusterDiagnosisTests
         ShouldReport(_good with { IsDiskStalled = true }, "disk space", "Node 1 waits for room");
         ShouldReport(_good with { LargestWalBytes = 370 << 20 }, "write-ahead logs", "Node 1 has a write-ahead log of 370 MiB");
         ShouldReport(_good with { LogSyncMs = 250 }, "disk speed", "Node 1 needs 250 ms");
+        ShouldReport(_good with { IsDiskHanging = true }, "disk speed", "Node 1 has a disk that hangs");
         ShouldReport(_good with { OpenFiles = 1000 }, "open files", "Node 1 has 1000 open files of at most 1024");
         ShouldReport(_good with { CertificateExpiresAt = _now.AddDays(2) }, "certificates", "expires at 2026-05-03 12:00:00Z");
         ShouldReport(_good, "backups", "newest backup from 2026-05-01 10:00:00Z", n => n with { NewestBackupAt = _now.AddHours(-2) });
@@ -152,6 +153,39 @@ public sealed class ClusterDiagnosisTests
         problem.Detail.Should().EndWith("Writes to \"shop\" are blocked, and have timed out.");
     }
 
+    [Theory]
+    [InlineData("leaving", "\"shop\" is being moved to http://b, and accepts no writes.", "--cancel")]
+    [InlineData("moved", "\"shop\" has left for http://b, which may not serve it yet.", "--take-back")]
+    [InlineData("arriving", "\"shop\" is being moved to this cluster, and serves no requests yet.", "run it again")]
+    public void Unfinished_move_is_reported_to_those_who_may_use_its_database(string state, string detail, string advice)
+    {
+        var cluster = Cluster(Node(0, _good) with { Moves = [new("shop", state, "http://b")] });
+
+        var problem = cluster.For(AccessTo("shop")).Checks.Should().ContainSingle(c => !c.Ok).Subject;
+
+        (problem.Name, problem.Detail).Should().Be(("moves", detail));
+        problem.Advice.Should().Contain(advice);
+        cluster.For(AccessTo("main")).Checks.Should().OnlyContain(c => c.Ok);
+    }
+
+    [Theory]
+    [InlineData("up up down", null)]
+    [InlineData("up down down", "Start the voters that are down.")]
+    [InlineData("up down empty", "Start the voters that are down.")]
+    [InlineData("up empty empty", "The majority is lost for good.")]
+    [InlineData("up empty", "Start node 1 once with --rebuild.")]
+    public void Lost_majority_is_reported_with_the_way_back(string voters, string? advice)
+    {
+        var check = ClusterOf(voters).Checks.Single(c => c.Name == "majority");
+
+        check.Ok.Should().Be(advice is null);
+        (check.Advice ?? "none").Should().StartWith(advice ?? "none");
+    }
+
+    [Fact]
+    public void Lost_master_is_reported() =>
+        ClusterOf("down up up").Checks.Should().ContainSingle(c => c.Name == "master" && !c.Ok).Which.Advice.Should().Contain("promote");
+
     [Fact]
     public void Token_for_some_databases_gets_only_their_problems()
     {
@@ -159,10 +193,26 @@ public sealed class ClusterDiagnosisTests
 
         var checks = Cluster(node).For(AccessTo("shop")).Checks;
 
-        checks.Select(c => c.Name).Should().Equal("nodes", "writes", "lag", "versions", "data");
+        checks.Select(c => c.Name).Should().Equal("nodes", "majority", "master", "writes", "moves", "lag", "versions", "data");
         checks.Should().ContainSingle(c => !c.Ok).Which.Detail.Should().Contain("shop").And.NotContain("other").And.NotContain("t2");
         Cluster(node).For(AccessTo("main")).Checks.Should().OnlyContain(c => c.Ok);
         node.For(AccessTo("main")).Should().Match<NodeStatus>(n => n.Backups == null && n.Archive == null && n.BlockedWrites == null);
+    }
+
+    /// <param name="voters">For each voter <c>up</c>, <c>down</c>, or <c>empty</c> if it runs with a new disk.</param>
+    private static ClusterStatus ClusterOf(string voters)
+    {
+        var states = voters.Split(' ');
+        var members = Cluster([.. states.Select((_, id) => Node(id, _good))])
+            .Nodes.Select(member =>
+                states[member.Id] switch
+                {
+                    "down" => member with { Reachable = false, Status = null },
+                    "empty" => member with { Status = member.Status! with { Suffrage = "none", LastLogIndex = 0, ClusterId = null } },
+                    _ => member,
+                }
+            );
+        return new(0, 0, 0, [.. members]);
     }
 
     private static ClientAccess AccessTo(string database) =>

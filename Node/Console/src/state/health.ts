@@ -40,7 +40,10 @@ export function problemsOf(cluster: ClusterStatus | null): Diagnosis[] {
 
 const problemTitles: Record<string, string> = {
   nodes: 'Not all nodes are available',
+  majority: 'There is no majority',
+  master: 'The master is down',
   writes: 'Writes are blocked',
+  moves: 'A move is unfinished',
   lag: 'A node is behind',
   versions: 'Versions differ',
   data: 'Replicas differ or are incomplete',

@@ -253,6 +253,7 @@ public sealed class OptionTests : IDisposable
         var move = $"move {database} --to {target.Master.Address} --to-token-file {{folder}}/token --to-ca {_authority.CaPath}";
         await ShouldPrintAsync($"{move} --cancel", "stays in this cluster");
         await ShouldPrintAsync($"{move} --address https://localhost:1", "has moved to https://localhost:1");
+        (await RunAsync($"move {database} --take-back --force")).Error.Should().Contain("no longer has its file");
         await ShouldPrintAsync($"move {database} --forget", "neither");
     }
 

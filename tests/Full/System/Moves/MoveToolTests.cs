@@ -188,6 +188,60 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
+    public async Task Database_is_taken_back_only_on_demand_if_its_target_was_started_empty_after_the_commit()
+    {
+        (await SendAsync(Source, "main", "CREATE DATABASE orphan")).IsOk.Should().BeTrue();
+        (await SendAsync(Source, "orphan", "CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+        var fence = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"{{AddressOf(Target)}}"}""";
+        (await Source.Master.PostAsync("/moves/orphan", fence)).IsOk.Should().BeTrue();
+        string[] here = ["--url", AddressOf(Source), "--token-file", TokenFileOf(Source)];
+        string[] move = ArgumentsOf("orphan", Source, Target);
+        (await RunAsync(["status", .. here])).Output.Should().Contain("\"orphan\" is being moved");
+        (await Source.Master.GetAsync("/metrics")).Text.Should().MatchRegex(@"(?m)^distdb_databases_moving(\{.*\})? [1-9]");
+        await RequireFailureAsync([.. move, "--take-back", "--force"], "has not moved away");
+        var id = (await Source.Master.GetAsync("/moves/orphan")).Json.GetProperty("id").GetRawText();
+        (await Source.Master.PostAsync("/moves/orphan", $$"""{"step":"commit","id":{{id}}}""")).IsOk.Should().BeTrue();
+
+        await RequireFailureAsync(["doctor", .. here], "--take-back");
+        await RequireFailureAsync(move, "use --take-back");
+        await RequireFailureAsync([.. move, "--cancel"], "use --take-back");
+        await RequireFailureAsync([.. move, "--take-back"], "add --force");
+
+        // Like a target that was recovered, and so has another id. The forwarding address is enough to find it.
+        (await SendAsync(Target, "main", "CREATE DATABASE orphan")).IsOk.Should().BeTrue();
+        string[] force = ["move", "orphan", "--take-back", "--force", .. here];
+        await RequireFailureAsync([.. force, "--to-token-file", TokenFileOf(Target)], "The target still has");
+        (await RunAsync(force)).ExitCode.Should().NotBe(ExitCode.Success, "the target refuses the source's token");
+        (await RunAsync(move)).Output.Should().Contain("recovered target").And.NotContain("--take-back");
+        (await SendAsync(Target, "main", "DROP DATABASE orphan")).IsOk.Should().BeTrue();
+        (await AcceptsWritesAsync(Source, "orphan")).Should().BeFalse();
+
+        (await RunAsync([.. move, "--take-back", "--force"])).ExitCode.Should().Be(ExitCode.Success);
+
+        await RequireStateAsync("orphan", isMoved: false);
+        (await RunAsync(["doctor", .. here])).Output.Should().NotContain("\"orphan\"");
+    }
+
+    [Fact]
+    public async Task Database_that_its_target_has_is_not_taken_back()
+    {
+        await pair.CreateAsync("wanted");
+        string[] takeBack = [.. ArgumentsOf("wanted", Source, Target), "--take-back", "--force"];
+        var output = "";
+        await using var proxy = new StepProxy(pair, "commit", async () =>
+        {
+            (_, output) = await RunAsync(takeBack);
+            return true;
+        });
+
+        (await RunAsync(ArgumentsOf("wanted", Source, Target, proxy.Addresses))).ExitCode.Should().Be(ExitCode.Success);
+
+        output.Should().Contain("The target still has");
+        await RequireFailureAsync(takeBack, "is complete");
+        await RequireStateAsync("wanted", isMoved: true);
+    }
+
+    [Fact]
     public async Task Impossible_moves_change_nothing()
     {
         await pair.CreateAsync("both");
@@ -429,6 +483,13 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
             using var response = await http.PostAsync($"/db/{database}/v2/pipeline", body);
             return await response.Content.ReadAsStringAsync();
         }
+    }
+
+    private static async Task RequireFailureAsync(string[] arguments, string expected)
+    {
+        var (exitCode, output) = await RunAsync(arguments);
+        exitCode.Should().Be(ExitCode.Failure, output);
+        output.Should().Contain(expected);
     }
 
     private static async Task<bool> AcceptsWritesAsync(ProcessCluster cluster, string database)
