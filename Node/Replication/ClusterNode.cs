@@ -140,6 +140,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     public NodeId Id => _replica.Id;
 
+    /// <summary>Only for the simulator, which checks the promises of a node against its state.</summary>
+    public Replica Replica => _replica;
+
     public ClusterTopology Topology => _replica.Topology;
 
     public RequestTimeouts Timeouts => _replica.Timeouts;

@@ -24,11 +24,13 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     public static IReadOnlyList<string> Schema { get; } =
     ["CREATE TABLE canary(n INTEGER NOT NULL, note TEXT NOT NULL)", $"INSERT INTO canary VALUES (0, '{Note}')"];
 
-    /// <summary>Deletes a node's whole folder, with its log and outbox. One of two voters is then started with <c>--rebuild</c>.</summary>
-    public Task LoseFolderAsync(SimulatedMachine machine)
+    /// <summary>Deletes a node's whole folder, with its log and outbox.</summary>
+    /// <param name="machine">The node. One of two voters, and a founder, are started with <c>--rebuild</c> from now on.</param>
+    /// <param name="keepsCommand">Whether the operator forgets that for a founder.</param>
+    public Task LoseFolderAsync(SimulatedMachine machine, bool keepsCommand = false)
     {
         cluster.LoseOutbox(machine);
-        if (cluster.Voters.Count == 2)
+        if (cluster.Voters.Count == 2 || (cluster.IsFounder(machine) && !keepsCommand))
         {
             cluster.Rebuild(machine);
         }
@@ -104,6 +106,7 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     private async Task DamageAsync(SimulatedMachine machine, string name, Action damage)
     {
         cluster.HasChangedFiles = true;
+        cluster.Promises.Harmed.Add(machine.Id);
         machine.Kill();
         machine.Disk.Hangs = false;
         await machine.ChangeFilesAsync(() =>

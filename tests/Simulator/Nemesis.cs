@@ -38,7 +38,8 @@ internal sealed class Nemesis
             ("lost messages", Do(LoseMessages)),
             ("slow links", Do(machine => cluster.Network.LatencyMax[machine.Id] = DrawTime(20, 100, 800))),
             ("slow disk", Do(machine => machine.Disk.SyncTimeMax = DrawTime(20, 200, 2000))),
-            ("hanging disk", Do(machine => machine.Disk.Hangs = machine.Node is not null)),
+            ("hanging disk", Do(Hang)),
+            ("frozen process", Do(Freeze)),
             ("slow processor", Do(machine => machine.Process?.Runtime.SliceTimeMax = DrawTime(5, 50))),
             ("full disk", Do(machine => machine.Disk.Fill(cluster.Settings.DiskBytes / Random.Pick(8, 16, 40, 1000) ?? 0))),
             ("bugs in statements", Do(_ => cluster.Voters.ToList().ForEach(machine => machine.Clock.Reading = ThrowSometimes))),
@@ -86,7 +87,7 @@ internal sealed class Nemesis
     /// <summary>Makes a machine useless to the others in one of several ways, until it is healed.</summary>
     public void Break(SimulatedMachine machine)
     {
-        switch (Random.Next(3))
+        switch (Random.Next(4))
         {
             case 0:
                 machine.Kill(losesPower: Random.Next(2) == 0);
@@ -95,9 +96,13 @@ internal sealed class Nemesis
                 Report("partition", machine);
                 Block(machine, _cluster.Members, isOutgoing: true, isIncoming: true);
                 break;
+            case 2:
+                Report("frozen process", machine);
+                Freeze(machine);
+                break;
             default:
                 Report("hanging disk", machine);
-                machine.Disk.Hangs = machine.Node is not null;
+                Hang(machine);
                 break;
         }
     }
@@ -122,7 +127,7 @@ internal sealed class Nemesis
             }
 
             machine.KillAtSync(count: null);
-            (machine.Clock.Offset, machine.Clock.Reading) = (TimeSpan.Zero, null);
+            (machine.Clock.Offset, machine.Clock.Reading, machine.Clock.IsFrozen) = (TimeSpan.Zero, null, false);
             machine.Disk.Heal();
             machine.Process?.Runtime.SliceTimeMax = SimulatedRuntime.UsualSliceTimeMax;
         }
@@ -139,11 +144,32 @@ internal sealed class Nemesis
         - _cluster.Loop.Now
         + _cluster.Network.LatencyMax.Values.DefaultIfEmpty().Max();
 
+    /// <summary>Cuts the links between a machine and others, until it is healed.</summary>
+    public void Block(SimulatedMachine machine, IEnumerable<SimulatedMachine> others, bool isOutgoing, bool isIncoming)
+    {
+        foreach (var other in others)
+        {
+            _cluster.Network.Blocked.UnionWith(isOutgoing ? [(machine.Id, other.Id)] : []);
+            _cluster.Network.Blocked.UnionWith(isIncoming ? [(other.Id, machine.Id)] : []);
+        }
+    }
+
     /// <summary>Records a fault.</summary>
     public void Report(string fault, SimulatedMachine victim)
     {
         _cluster.Count($"fault: {fault}");
         _cluster.Timeline.Add("fault", $"{fault}, node {victim.Id}");
+    }
+
+    private static void Freeze(SimulatedMachine machine) => machine.Clock.IsFrozen = machine.Node is not null;
+
+    private void Hang(SimulatedMachine machine)
+    {
+        machine.Disk.Hangs = machine.Node is not null;
+        if (machine.Disk.Hangs && Random.Next(3) > 0)
+        {
+            machine.Disk.HangDatabases();
+        }
     }
 
     private TimeSpan DrawTime(params int[] milliseconds) => Note(TimeSpan.FromMilliseconds(Random.Pick(milliseconds)));
@@ -193,15 +219,6 @@ internal sealed class Nemesis
     {
         machine.Disk.Hangs = false;
         return _cluster.StartAsync(machine);
-    }
-
-    private void Block(SimulatedMachine machine, IEnumerable<SimulatedMachine> others, bool isOutgoing, bool isIncoming)
-    {
-        foreach (var other in others)
-        {
-            _cluster.Network.Blocked.UnionWith(isOutgoing ? [(machine.Id, other.Id)] : []);
-            _cluster.Network.Blocked.UnionWith(isIncoming ? [(other.Id, machine.Id)] : []);
-        }
     }
 
     private void LoseMessages(SimulatedMachine machine)

@@ -35,10 +35,12 @@ internal sealed class RandomCluster : SimulatedCluster
 
     public RandomCluster(SimulationSettings settings)
     {
-        (Settings, Network.Checker) = (settings, new(node => Machines[node.Value].Node?.Monitor.View.LastLogIndex));
+        (Settings, Promises) = (settings, new(this));
+        Network.Checker = Promises.Messages;
+        Add(SettingsFor(settings.BeginsAlone ? 1 : settings.VoterCount));
         while (Machines.Count < settings.VoterCount)
         {
-            Add(SettingsFor(settings.VoterCount));
+            _ = settings.BeginsAlone ? AddJoining(isReadReplica: false) : Add(SettingsFor(settings.VoterCount));
         }
     }
 
@@ -52,6 +54,8 @@ internal sealed class RandomCluster : SimulatedCluster
     public static Caller Client { get; } = new(ClientAddress.Application, Token: null);
 
     public SimulationSettings Settings { get; }
+
+    public PromiseChecker Promises { get; }
 
     public Random Random => Loop.Random;
 
@@ -98,6 +102,7 @@ internal sealed class RandomCluster : SimulatedCluster
     public override void Log(int node, LogLevel level, EventId kind, string message, Exception? exception)
     {
         base.Log(node, level, kind, message, exception);
+        Promises.OnEvent(Machines[node], kind.Id);
         if (kind.Id == ProtocolEvent)
         {
             Count("change of the protocol");
@@ -134,6 +139,9 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>Starts a node as with <c>--rebuild</c> from now on.</summary>
     public void Rebuild(SimulatedMachine machine) => _members[machine.Id] = _members[machine.Id] with { IsJoining = true };
 
+    /// <summary>Whether a node would found a cluster alone if it had an empty folder.</summary>
+    public bool IsFounder(SimulatedMachine machine) => _members[machine.Id] is { IsJoining: false, Nodes.Count: 1 };
+
     /// <summary>Takes note that a node was removed, so that it is not started again.</summary>
     public void Remove(SimulatedMachine machine) => _members.Remove(machine.Id);
 
@@ -147,7 +155,7 @@ internal sealed class RandomCluster : SimulatedCluster
     public async Task StartAsync(SimulatedMachine machine)
     {
         await machine.Ended;
-        var options = Settings.Replication;
+        var options = Settings.Replication with { Log = Settings.Replication.Log with { Storage = Promises.LogOptionsOf(machine) } };
         if (Settings.Archives)
         {
             options = options with { Log = options.Log with { Archive = new(ArchiveOf(machine), TimeSpan.FromSeconds(3)) } };
@@ -184,8 +192,13 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <param name="write">The write.</param>
     /// <param name="expected">The errors that it may get besides the usual ones.</param>
     /// <returns>Null if the process was killed.</returns>
-    public async Task<WriteResult?> WriteAsync(SimulatedProcess process, WriteCommand write, params FailureCode[] expected) =>
-        Judge(process, write, await process.RequestAsync(node => node.Writes.WriteAsync(write, RequestTimeout, null, default)), expected);
+    public async Task<WriteResult?> WriteAsync(SimulatedProcess process, WriteCommand write, params FailureCode[] expected)
+    {
+        var start = Promises.Begin(process, write.Database);
+        var result = await process.RequestAsync(node => node.Writes.WriteAsync(write, RequestTimeout, null, default));
+        Promises.CheckWrite(start, write, result);
+        return Judge(process, write, result, expected);
+    }
 
     /// <summary>Sends a write with a new idempotency key to random nodes, until one of them reports success.</summary>
     public async Task<WriteResult.Done> PersistAsync(WriteCommand write)
@@ -207,7 +220,13 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <exception cref="FindingException">It has failed with another error.</exception>
     public async Task<QueryResult.Done?> QueryAsync(SimulatedProcess process, string database, string sql, ReadConsistency consistency)
     {
+        var start = Promises.Begin(process, database);
         var result = await process.RequestAsync(node => ReadAsync(node, database, sql, consistency));
+        if (result is QueryResult.Done { Index: var index } && !consistency.IsTentative)
+        {
+            Promises.CheckRead(start, consistency, index);
+        }
+
         Judge(process, sql, (result as QueryResult.NotDone)?.Failure);
         return result as QueryResult.Done;
     }
@@ -261,6 +280,11 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <inheritdoc cref="Judge(SimulatedProcess, string, Failure?, FailureCode[])" path="/exception"/>
     public WriteResult? Judge(SimulatedProcess process, WriteCommand write, WriteResult? result, params FailureCode[] expected)
     {
+        if (result is WriteResult.Tentative && !process.IsKilled)
+        {
+            Promises.CheckOfflineWrite(Machines[process.Id]);
+        }
+
         var request = write.Operation?.ToString() ?? $"{write.Database}: {string.Join("; ", write.Statements.Select(s => s.Sql))}";
         Judge(process, request, (result as WriteResult.NotDone)?.Failure, expected);
         return result;
@@ -282,12 +306,26 @@ internal sealed class RandomCluster : SimulatedCluster
         }
     }
 
+    /// <summary>Ends the run as soon as some work fails, so that the timeline ends with its cause.</summary>
+    public async Task FailFastAsync(Task work)
+    {
+        try
+        {
+            await work;
+        }
+        catch (Exception e)
+        {
+            Loop.Fail(e);
+        }
+    }
+
     private SimulatedMachine Add(ClusterSettings settings)
     {
         var machine = AddMachine(clockRate: Random.Pick(1, 1, 0.9, 1.1));
         machine.Disk.CapacityBytes = Settings.DiskBytes ?? machine.Disk.CapacityBytes;
         machine.Disk.Synced = new(machine.Folder.Path);
         _members[machine.Id] = settings;
+        Promises.Add(machine);
         return machine;
     }
 }

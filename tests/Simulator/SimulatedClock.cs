@@ -16,6 +16,12 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
     /// <summary>Called for each timestamp, and before the runtime takes a lock, so that a test can make most code throw.</summary>
     public Action? Reading { get; set; }
 
+    /// <summary>Whether its process is stopped, as by SIGSTOP. The time goes on, but timers wait.</summary>
+    public bool IsFrozen { get; set; }
+
+    /// <summary>How often something that waits for a frozen process looks again.</summary>
+    public static TimeSpan ThawCheckInterval { get; } = TimeSpan.FromMilliseconds(20);
+
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
     public override long GetTimestamp()
@@ -49,6 +55,12 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
 
             void Fire()
             {
+                if (clock.IsFrozen)
+                {
+                    _due = loop.Schedule(ThawCheckInterval, Fire);
+                    return;
+                }
+
                 if (period > TimeSpan.Zero)
                 {
                     Change(period, period);

@@ -13,9 +13,13 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
     private static readonly TimeSpan _hangCheckInterval = TimeSpan.FromMilliseconds(20);
 
     private long _foreignBytes;
+    private DiskFault? _heldTransfers;
 
     /// <summary>Raised before and after each sync takes effect, with the file or folder.</summary>
     public event Action<string>? Syncing;
+
+    /// <summary>Raised when a sync has taken effect, with the file or folder.</summary>
+    public event Action<string>? HasSynced;
 
     /// <summary>The size of the disk.</summary>
     public long CapacityBytes { get; set; } = LargeBytes;
@@ -24,7 +28,18 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
     public TimeSpan SyncTimeMax { get; set; } = _usualSyncTimeMax;
 
     /// <summary>Whether syncs of the log and the databases wait until this is false again.</summary>
-    public bool Hangs { get; set; }
+    public bool Hangs
+    {
+        get;
+        set
+        {
+            if (!(field = value))
+            {
+                _heldTransfers?.Dispose();
+                _heldTransfers = null;
+            }
+        }
+    }
 
     /// <summary>What a power failure would leave of the files; null if there are no power failures, which saves time.</summary>
     public SyncedFiles? Synced { get; set; }
@@ -50,11 +65,24 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
         }
 
         (IsKept(path) ? Synced : null)?.Add(path);
+        HasSynced?.Invoke(path);
         Syncing?.Invoke(path);
     }
 
     /// <inheritdoc cref="Node.Platform.NodeRuntime.MeasureDisk"/>
     public (long Free, long Capacity) Measure() => (Math.Max(0, CapacityBytes - _foreignBytes - CountFileBytes()), CapacityBytes);
+
+    /// <summary>
+    /// Lets the reads and writes of clients' statements and log entries wait until <see cref="Hangs"/> is set to false. Other ones happen
+    /// under plain locks.
+    /// </summary>
+    public void HangDatabases() =>
+        _heldTransfers ??= DiskFault.Hold(folder.DatabasesPath, call =>
+            call is FaultyCall.Read or FaultyCall.Write && DiskScope.Innermost?.Use is DiskUse.Write or DiskUse.Cleanup or DiskUse.Replay
+        );
+
+    /// <summary>Whether a power failure could change a byte of a file. False if it does not exist.</summary>
+    public bool HasUnsyncedBytes(string path) => File.Exists(path) && !Synced!.Find(path).AsSpan().StartsWith(SyncedFiles.Read(path));
 
     /// <summary>Lets another program take all but some of the free space.</summary>
     public void Fill(long freeBytes) => _foreignBytes += Math.Max(0, Measure().Free - freeBytes);
@@ -98,7 +126,12 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
         return synced;
     }
 
-    public void Dispose() => Synced?.Clear();
+    public void Dispose()
+    {
+        // After a failure, held calls stay where they are: no event may be added from outside of the loop.
+        _heldTransfers?.Disarm();
+        Synced?.Clear();
+    }
 
     /// <summary>Whether the next process needs a file. The current one has exclusive locks on some of the others.</summary>
     private bool IsKept(string path) =>

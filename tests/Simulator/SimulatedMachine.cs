@@ -23,7 +23,13 @@ internal sealed class SimulatedMachine : IDisposable
         Disk.Syncing += CountSync;
     }
 
+    /// <summary>Raised just before its process is killed.</summary>
+    public event Action? Killing;
+
     public int Id { get; }
+
+    /// <summary>The loop in which it runs.</summary>
+    public EventLoop Loop => _cluster.Loop;
 
     public NodeFolder Folder { get; }
 
@@ -78,7 +84,7 @@ internal sealed class SimulatedMachine : IDisposable
         if (Process is { } process)
         {
             _cluster.Timeline.Add($"node {Id}", "stops");
-            (Process, _doom) = (null, null);
+            (Process, _doom, Clock.IsFrozen) = (null, null, false);
             Ended = EndAsync(process);
         }
 
@@ -106,7 +112,8 @@ internal sealed class SimulatedMachine : IDisposable
         }
 
         _cluster.Timeline.Add($"node {Id}", losesPower ? "loses its power" : "is killed");
-        (Process, process.IsKilled, _doom, Disk.Hangs) = (null, true, null, false);
+        Killing?.Invoke();
+        (Process, process.IsKilled, _doom, Disk.Hangs, Clock.IsFrozen) = (null, true, null, false, false);
         _cluster.Network.Disconnect(Id, isSilent: losesPower);
         var copy = Folder.Path + ".killed";
         Ended = ReplaceAsync(Disk.CopyTo(copy, losesPower));

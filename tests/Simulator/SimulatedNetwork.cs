@@ -22,6 +22,7 @@ internal sealed class SimulatedNetwork
     private readonly List<Rule> _rules = [];
     private readonly List<Letter> _sent = [];
     private readonly List<Letter> _delivered = [];
+    private readonly Dictionary<int, TimeSpan> _deliveredAt = [];
 
     public SimulatedNetwork(EventLoop loop, Timeline timeline)
     {
@@ -47,8 +48,11 @@ internal sealed class SimulatedNetwork
     /// <summary>The transports of the running processes.</summary>
     public IReadOnlyDictionary<int, SimulatedTransport> Transports => _transports;
 
+    /// <summary>When a node has last got a message; zero if it never has.</summary>
+    public TimeSpan FindLastDelivery(int node) => _deliveredAt.GetValueOrDefault(node);
+
     /// <summary>Connects the new process of a node.</summary>
-    public SimulatedTransport Connect(int node, TimeProvider clock)
+    public SimulatedTransport Connect(int node, SimulatedClock clock)
     {
         // A machine that runs again resets its old connections as soon as a peer uses them.
         _ended.GetValueOrDefault(node)?.HasClosed = true;
@@ -165,15 +169,22 @@ internal sealed class SimulatedNetwork
             : $"{letter.Raft ?? (object)letter.Message}";
 
     /// <summary>The next message waits until the receiver has handled this one, as it does for the thread of a real connection.</summary>
-    private void ScheduleNext(Wire wire)
+    private void ScheduleNext(Wire wire, TimeSpan delayMin = default)
     {
         var (letter, bytes, receiver, arrival) = wire.InTransit.Peek();
-        _loop.Schedule(arrival > _loop.Now ? arrival - _loop.Now : TimeSpan.Zero, () =>
+        _loop.Schedule(arrival - _loop.Now > delayMin ? arrival - _loop.Now : delayMin, () =>
         {
+            if (_transports.GetValueOrDefault(letter.To) is { IsFrozen: true })
+            {
+                ScheduleNext(wire, SimulatedClock.ThawCheckInterval);
+                return;
+            }
+
             if (_transports.TryGetValue(letter.To, out var running) && running == (receiver ?? running))
             {
                 running.Receive(letter.From, PeerMessageCodec.ReadAll(bytes.Span, new(letter.From), new(letter.To)).Single());
                 _delivered.Add(letter);
+                _deliveredAt[letter.To] = _loop.Now;
             }
 
             wire.InTransit.Dequeue();

@@ -54,10 +54,19 @@ internal sealed class SimulatedProcess(SimulatedMachine machine, SimulatedRuntim
     }
 
     /// <summary>Runs a client's request.</summary>
-    /// <returns>Null if the process was killed, so that the client has no answer.</returns>
+    /// <returns>Null if the process was killed, or was frozen and then stopped, so that the client has no answer.</returns>
     public async Task<T?> RequestAsync<T>(Func<ClusterNode, Task<T>> request)
         where T : class
     {
+        while (IsRunning && machine.Clock.IsFrozen)
+        {
+            await machine.Loop.DelayAsync(SimulatedClock.ThawCheckInterval);
+            if (!IsRunning)
+            {
+                return null;
+            }
+        }
+
         _requestCount++;
         try
         {

@@ -67,6 +67,7 @@ internal sealed class SimulatedRuntime(EventLoop loop, SimulatedClock clock, Sim
                 registration = cancellationToken.Register(resume);
             });
             registration.Dispose();
+            WaitForThaw(loop, clock);
         }
 
         return task.IsCompleted;
@@ -101,11 +102,24 @@ internal sealed class SimulatedRuntime(EventLoop loop, SimulatedClock clock, Sim
         return mutex.EnterScope();
     }
 
-    public override void AllowPreemption() => loop.Park(loop.Draw(SliceTimeMax));
+    public override void AllowPreemption()
+    {
+        loop.Park(loop.Draw(SliceTimeMax));
+        WaitForThaw(loop, clock);
+    }
 
     public override void Sync(string path, Action sync) => disk.Sync(path, sync);
 
     public override (long Free, long Capacity) MeasureDisk(string folder) => disk.Measure();
+
+    /// <summary>The threads of a frozen process stop at their next wait. Its tasks stop at their next timer or message.</summary>
+    private static void WaitForThaw(EventLoop loop, SimulatedClock clock)
+    {
+        while (clock.IsFrozen)
+        {
+            loop.Park(SimulatedClock.ThawCheckInterval);
+        }
+    }
 
     private async Task RunLateAsync(Action work)
     {
@@ -149,6 +163,7 @@ internal sealed class SimulatedRuntime(EventLoop loop, SimulatedClock clock, Sim
                 loop.Park(timeout == Timeout.InfiniteTimeSpan ? null : clock.ToVirtual(timeout), resume => _resume = resume);
             }
 
+            WaitForThaw(loop, clock);
             (_isSet, _resume) = (false, null);
         }
     }

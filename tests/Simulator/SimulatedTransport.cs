@@ -7,7 +7,7 @@ namespace DistDb.Tests.Simulator;
 /// The connections of one simulated process. As in <see cref="PeerTransport"/>, each node sends over the connections that it has opened,
 /// and the product's rules decide who may connect. Sockets, TLS and frames are left out, and a handshake takes no time.
 /// </summary>
-internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loop, int self, TimeProvider clock) : IPeerTransport
+internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loop, int self, SimulatedClock clock) : IPeerTransport
 {
     /// <summary>See <see cref="PeerTransportOptions.SilenceMax"/>.</summary>
     private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(3);
@@ -36,6 +36,9 @@ internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loo
     public Action<string>? Expelled { get; set; }
 
     public Action<PeerIdentity>? Claimed { get; set; }
+
+    /// <summary>Whether the process is frozen. Messages wait in its connections, and it answers no handshake.</summary>
+    public bool IsFrozen => clock.IsFrozen;
 
     private int Id => self;
 
@@ -77,7 +80,7 @@ internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loo
         foreach (var (id, link) in _links.ToList())
         {
             var isOpen = network.IsOpen(self, id);
-            link.WorkedAt = isOpen && link.Target.IsRunning ? loop.Now : link.WorkedAt;
+            link.WorkedAt = isOpen && link.Target is { IsRunning: true, IsFrozen: false } ? loop.Now : link.WorkedAt;
             var isBroken = network.AreCutOff(self, id) || (isOpen && link.Target.HasClosed) || loop.Now - link.WorkedAt > _silenceMax;
             if (isBroken || !Wants(link.Target) || (link.Target.IsRunning && link.Target.Judge(link.Sent) != AdmissionResult.Welcome))
             {
@@ -87,7 +90,8 @@ internal sealed class SimulatedTransport(SimulatedNetwork network, EventLoop loo
 
         foreach (var (id, other) in network.Transports.ToList())
         {
-            if (IsListening && other.IsListening && id != self && !_links.ContainsKey(id) && network.IsOpen(self, id) && Wants(other))
+            var areAwake = IsListening && other.IsListening && !IsFrozen && !other.IsFrozen;
+            if (areAwake && id != self && !_links.ContainsKey(id) && network.IsOpen(self, id) && Wants(other))
             {
                 Dial(other);
             }

@@ -20,7 +20,11 @@ internal sealed class Simulation
     /// <summary>The longest that a database with a majority of good copies may refuse writes.</summary>
     private static readonly TimeSpan _pauseMax = TimeSpan.FromSeconds(2);
 
+    /// <summary>The same if only single files of the leader hang, on a clock that is slow.</summary>
+    private static readonly TimeSpan _hangingFileMax = TimeSpan.FromSeconds(20);
+
     private readonly RandomCluster _cluster;
+    private readonly ProbeWorkload _probe;
     private readonly Nemesis _nemesis;
     private readonly FileDamage _damage;
     private readonly Workload[] _workloads;
@@ -40,11 +44,14 @@ internal sealed class Simulation
             new ShopWorkload(cluster),
             new TokenWorkload(cluster),
             new OperatorWorkload(cluster),
+            new RetryWorkload(cluster),
         ];
-        _workloads = [.. Random.Shuffled(all).Take(Random.Next(2, all.Length + 1))];
+        _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(2, all.Length + 1))];
     }
 
     private Random Random => _cluster.Random;
+
+    private SimulatedMachine? Leader => _cluster.Voters.FirstOrDefault(machine => machine.Node?.Monitor.View.Role == Role.Leader);
 
     /// <summary>Runs a seed. It does not throw.</summary>
     public static async Task<SimulationResult> RunAsync(SimulationOptions options)
@@ -79,7 +86,7 @@ internal sealed class Simulation
         _cluster.Timeline.AddDetail([], () => ("run", $"{_cluster.Settings}"));
         await SetUpAsync();
         using var stop = new CancellationTokenSource();
-        var clients = Task.WhenAll(_workloads.SelectMany(workload => workload.Start(stop.Token)).Select(FailFastAsync));
+        var clients = Task.WhenAll(_workloads.SelectMany(workload => workload.Start(stop.Token)).Select(_cluster.FailFastAsync));
         for (var count = Random.Next(1, 4); count > 0; count--)
         {
             await Random.Pick(
@@ -91,6 +98,12 @@ internal sealed class Simulation
                 OutrunAsync,
                 OutrunAsync,
                 LoseDonorAsync,
+                LoseDonorAsync,
+                ReplaceDisksAsync,
+                _cluster.Settings.BeginsAlone ? ReplaceDisksAsync : FaultsAsync,
+                MissOutcomesAsync,
+                MissOutcomesAsync,
+                HangDatabasesAsync,
                 DamageAsync,
                 DamageAsync,
                 LoseEverywhereAsync,
@@ -202,20 +215,125 @@ internal sealed class Simulation
 
         Announce("A round with a snapshot begins.");
         var voters = Random.Shuffled(_cluster.Voters);
-        var missed = _cluster.Running.Max(node => node.Monitor.View.LastLogIndex).Next;
-        voters[0].Kill();
-
-        // The count is limited, because a node may have reasons to keep its log.
-        for (var count = 0; count < 20 + tail && _cluster.Running.Any(node => node.Monitor.View.FirstLogIndex <= missed); count++)
-        {
-            await WithinAsync(WriteAllAsync(_ => true), "the others have written each database", _recoveryMax);
-        }
-
+        await LeaveBehindAsync(voters[..1]);
         await (
             Random.Next(3) == 0
                 ? TemptLaggingAsync(voters)
                 : RequireProgressAsync(excluded: await InterruptAsync(voters[0], others: voters[1..]), needed: voters[0])
         );
+    }
+
+    /// <summary>Kills some nodes, and writes until the others have deleted the entries that those need next.</summary>
+    private async Task LeaveBehindAsync(SimulatedMachine[] machines)
+    {
+        var missed = _cluster.Running.Max(node => node.Monitor.View.LastLogIndex).Next;
+        Array.ForEach(machines, machine => machine.Kill());
+
+        // The count is limited, because a node may have reasons to keep its log.
+        var countMax = 20 + _cluster.Settings.Replication.Log.TailEntriesMax;
+        for (var count = 0; count < countMax && _cluster.Running.Any(node => node.Monitor.View.FirstLogIndex <= missed); count++)
+        {
+            await WithinAsync(WriteAllAsync(_ => true), "the others have written each database", _recoveryMax);
+        }
+    }
+
+    /// <summary>
+    /// Each node of a minority returns after a long absence, and replaces another one before it has its databases. Then a node that had
+    /// them all the time loses its disk.
+    /// </summary>
+    private async Task RelieveAsync()
+    {
+        Announce("A round with several lagging nodes begins.");
+        var voters = Random.Shuffled(_cluster.Voters);
+        var count = (voters.Length - 1) / 2;
+        await LeaveBehindAsync(voters[..count]);
+        using var copies = _cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: not DatabaseName.Cluster });
+        foreach (var (lagging, leaving) in voters.Take(count).Zip(voters.Skip(count)))
+        {
+            await _nemesis.HealAsync([lagging]);
+            var (last, end) = (_cluster.Running.Max(node => node.Monitor.View.LastLogIndex), _cluster.Loop.Now + TimeSpan.FromSeconds(15));
+            await _cluster.UntilAsync(
+                () => lagging.Node?.Monitor.View.LastLogIndex >= last || _cluster.Loop.Now > end,
+                "it follows the log"
+            );
+            await LeaveBehindAsync([leaving]);
+        }
+
+        await _damage.LoseFolderAsync(voters[^1]);
+    }
+
+    /// <summary>
+    /// A follower forwards writes, and then hears nothing while the log and the leader move on. It returns before their time limit, and
+    /// must neither repeat nor deny those that were committed.
+    /// </summary>
+    private async Task MissOutcomesAsync()
+    {
+        if (Leader is not { } leader || _cluster.Voters.Count < 3)
+        {
+            await FaultsAsync();
+            return;
+        }
+
+        Announce("A round with a node that misses the outcomes of its writes begins.");
+        var deaf = Random.Pick([.. _cluster.Members.Except([leader])]);
+        _nemesis.Block(deaf, _cluster.Members, isOutgoing: false, isIncoming: true);
+        var writes = _cluster.FailFastAsync(_probe.InsertPatientlyAsync(deaf.Process!));
+        await _cluster.PauseAsync(0.1);
+        var missed = leader.Node!.Monitor.View.LastLogIndex;
+        for (var count = Random.Pick(0, 20, 20); count > 0 && leader.Node.Monitor.View.FirstLogIndex <= missed; count--)
+        {
+            await WithinAsync(WriteAllAsync(machine => machine != deaf), "the others have written each database", _recoveryMax);
+        }
+
+        leader.Kill();
+        await _nemesis.HealAsync([.. _cluster.Members.Except([deaf])]);
+        await WithinAsync(WriteAllAsync(machine => machine != deaf), "the others have written each database", _recoveryMax);
+        if (Random.Next(3) == 0)
+        {
+            // Its outbox has to find out which offline writes were committed.
+            deaf.Kill();
+        }
+
+        await _nemesis.HealAsync([deaf]);
+        deaf.Process!.Runtime.SliceTimeMax = TimeSpan.FromMilliseconds(Random.Pick(1, 50));
+        await Task.WhenAny(writes, _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(3)));
+    }
+
+    /// <summary>The leader's databases hang, but its log does not. So it could send heartbeats for ever.</summary>
+    private async Task HangDatabasesAsync()
+    {
+        if (_cluster.Voters.Count < 3)
+        {
+            await FaultsAsync();
+            return;
+        }
+
+        // After a restart, a write has to read its table from the disk.
+        Announce("A round with a leader whose databases hang begins.");
+        _cluster.Voters.ToList().ForEach(machine => machine.Kill());
+        await RecoverAsync();
+        await _cluster.UntilAsync(() => Leader is not null, "there is a leader");
+        var leader = Leader!;
+        leader.Disk.HangDatabases();
+        _ = _cluster.FailFastAsync(_probe.InsertPatientlyAsync(leader.Process!));
+        await _cluster.PauseAsync(0.1);
+        await WithinAsync(WriteAllAsync(machine => machine != leader), "the others have written each database", _hangingFileMax);
+    }
+
+    /// <summary>An operator replaces one disk after the other, and waits only until each node says that it is ready.</summary>
+    private async Task ReplaceDisksAsync()
+    {
+        Announce("A round with a rolling replacement of the disks begins.");
+        foreach (var machine in Random.Shuffled(_cluster.Voters).Where(_ => _cluster.Voters.Count > 2))
+        {
+            // Peers need up to a second and a half until they try to connect again.
+            await _damage.LoseFolderAsync(machine, keepsCommand: true);
+            _cluster.Network.CutOff(machine.Id);
+            await _cluster.StartAsync(machine);
+            await _cluster.PauseAsync(1.5);
+            _cluster.Network.Heal();
+            await _cluster.UntilAsync(() => machine.Node is { Readiness.IsReady: true }, $"node {machine.Id} is ready", _recoveryMax);
+        }
     }
 
     /// <summary>
@@ -224,6 +342,12 @@ internal sealed class Simulation
     /// </summary>
     private async Task LoseDonorAsync()
     {
+        if (_cluster.Voters.Count > 2 && _cluster.Settings.Replication.Log.TailEntriesMax <= 20 && Random.Next(4) > 0)
+        {
+            await RelieveAsync();
+            return;
+        }
+
         Announce("A round with a donor that fails for good begins.");
         var voters = Random.Shuffled(_cluster.Voters);
         var (lagging, donor, away) = (voters[0], voters[1], voters[Quorum.Size(voters.Length)..]);
@@ -415,7 +539,7 @@ internal sealed class Simulation
         _cluster.Count("removal");
         _cluster.LoseOutbox(machine);
         _cluster.MayStop.Add(machine.Id);
-        var removal = FailFastAsync(RemoveAsync());
+        var removal = _cluster.FailFastAsync(RemoveAsync());
         await CauseFaultsAsync();
         await _nemesis.HealAsync(_cluster.Members);
         await WithinAsync(removal, $"node {machine.Id} is removed", _recoveryMax);
@@ -450,6 +574,12 @@ internal sealed class Simulation
 
     private async Task CauseFaultsAsync(double pauseFactor = 1)
     {
+        // Other faults mostly cause an election too, which ends the transactions and transfers before they have to repeat a message.
+        // A rollback is not repeated, so its loss would rightly keep the lock until the transaction's idle limit.
+        var percent = Random.Pick(0, 10, 40);
+        using var losses = _cluster.Network.Drop(letter =>
+            letter is { Raft: null, Message: not TransactionRequest { Number: int.MaxValue } } && Random.Next(100) < percent
+        );
         for (var count = Random.Next(1, 10); count > 0; count--)
         {
             await _cluster.PauseAsync(pauseFactor * Random.Pick(0.05, 0.5, 2));
@@ -500,6 +630,7 @@ internal sealed class Simulation
         Announce("All nodes must recover.");
         await _nemesis.HealAsync(_cluster.Members);
         await WithinAsync(RepairAsync(), "all nodes have recovered", _recoveryMax);
+        _cluster.Promises.Harmed.Clear();
 
         async Task RepairAsync()
         {
@@ -600,18 +731,5 @@ internal sealed class Simulation
         bool IsLate() => _cluster.Loop.Now > end && _cluster.Loop.Now > _cluster.HeldUntil + _pauseMax;
         await _cluster.UntilAsync(() => writes.IsCompleted || IsLate(), what, _recoveryMax);
         await WithinAsync(writes, what, TimeSpan.Zero);
-    }
-
-    /// <summary>Ends the run as soon as some work fails, so that the timeline ends with its cause.</summary>
-    private async Task FailFastAsync(Task work)
-    {
-        try
-        {
-            await work;
-        }
-        catch (Exception e)
-        {
-            _cluster.Loop.Fail(e);
-        }
     }
 }

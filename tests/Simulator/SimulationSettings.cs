@@ -9,6 +9,9 @@ internal sealed record SimulationSettings
     /// <summary>The voters that form the cluster.</summary>
     public required int VoterCount { get; init; }
 
+    /// <summary>Whether node 0 founds the cluster alone, and the other voters join it.</summary>
+    public required bool BeginsAlone { get; init; }
+
     /// <summary>The size of each disk; null for one that is never full.</summary>
     public required long? DiskBytes { get; init; }
 
@@ -30,7 +33,8 @@ internal sealed record SimulationSettings
     public static SimulationSettings Draw(Random random) =>
         new()
         {
-            VoterCount = random.Pick(2, 3, 3, 3, 3, 5),
+            VoterCount = random.Pick(2, 3, 3, 3, 3, 5, 5),
+            BeginsAlone = random.Next(4) == 0,
             DiskBytes = random.Pick<long?>(null, null, 128 << 20),
             Archives = random.Next(4) == 0,
             BeginsPostponed = random.Next(3) == 0,

@@ -15,7 +15,7 @@ cp -r tests/Full/bin/Debug/net10.0 sound
 names=" $* "
 missed=0
 
-mutate() { # name, file, code, its replacement
+mutate() { # name, file relative to Node, code, its replacement
   [[ $names == "  " || $names == *" $1 "* ]] || return 0
   local original output seed
   original=$(<"Node/$2")
@@ -24,7 +24,7 @@ mutate() { # name, file, code, its replacement
   dotnet build Node -p:BuildConsole=false -p:TreatWarningsAsErrors=false --no-restore --verbosity quiet --nologo >build.log ||
     { cat build.log; exit 1; }
   printf '%s\n' "$original" >"Node/$2"
-  cp bin/node/Debug/net10.0/DistDb.Node.dll tests/Full/bin/Debug/net10.0/
+  cp bin/node/Debug/net10.0/DistDb.{Node,Data}.dll tests/Full/bin/Debug/net10.0/
   output=$(tests/Full/bin/Debug/net10.0/DistDb.FullTests simulate --from "${FROM:-0}" --seeds "${SEEDS:-500}" --until-failure || true)
   seed=$(sed -n 's/^Seed \([0-9]*\) has failed.*/\1/p' <<<"$output")
   if [[ -z $seed ]]; then
@@ -42,8 +42,19 @@ mutate() { # name, file, code, its replacement
 mutate copy-is-witness Replication/Integrity/Witnesses.cs 'voters.Values.Distinct().Count()' 'voters.Count'
 mutate waits-for-dead-sender Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' '|| now - _transfer?.ReceivedAtMs < 10_000 ||'
 mutate outdated-file-kept Database/DatabaseSet.cs 'else if (PositionOf(name) == position)' 'else if (true)'
-mutate log-not-kept Replication/MemberHoldings.cs 'members && members.IsVoter(directory.Self)' 'members && false'
+mutate log-not-kept Replication/MemberHoldings.cs 'isReadReplica ? null : FindDispensableByVoters' 'true ? null : FindDispensableByVoters'
 mutate skipped-entries-forgotten Replication/Writes/WriteSteps.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
+mutate snapshot-skips-needed-entries Replication/MemberHoldings.cs 'LogIndex.Max(dispensable, deleted)' 'index'
+
+# Broken promises of members, disks, readiness and retries.
+mutate founder-does-not-listen Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '&& false'
+mutate hanging-disk-leads Disk/DiskWatch.cs 'bool IsHanging =>' 'bool IsHanging => false; public bool Unused =>'
+mutate ready-without-vote Replication/Status/NodeReadiness.cs '&& !availability.AwaitsVote' ''
+mutate ready-while-behind Replication/Status/NodeReadiness.cs '&& trips.AreInTime;' ';'
+mutate read-joins-round Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1)' '(waiter, _round)'
+mutate refusal-without-fence ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(Fence(' \
+  'if (left < TimeSpan.Zero) await AttemptAsync(Fence('
+mutate failed-key-unused Api/Hrana/UnusedKeys.cs 'key is not null && _keys' 'false && _keys'
 
 # Broken rules of numbered ids.
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'

@@ -75,6 +75,10 @@ internal sealed class DiskFault : IDisposable
     public static DiskFault Hold(string pathPrefix, FaultyCall call, string suffix = "") =>
         Begin(pathPrefix, call, suffix, code: 0, passes: 0, holds: true);
 
+    /// <summary>Blocks the calls that a function selects, which is called on their threads.</summary>
+    public static DiskFault Hold(string pathPrefix, Func<FaultyCall, bool> which) =>
+        Add(new(pathPrefix, (_, call) => which(call), code: 0, passes: 0) { Holds = true });
+
     /// <summary>Whether a fault may apply to a file.</summary>
     public static bool IsArmedFor(string path) => _armed.Any(fault => path.StartsWith(fault._pathPrefix, StringComparison.Ordinal));
 
@@ -120,22 +124,26 @@ internal sealed class DiskFault : IDisposable
         }
     }
 
-    public void Dispose()
+    /// <summary>Lets further calls pass, but not those that are blocked.</summary>
+    public void Disarm()
     {
         lock (_lock)
         {
             _armed = [.. _armed.Where(f => f != this)];
         }
+    }
 
+    public void Dispose()
+    {
+        Disarm();
         _ended.TrySetResult();
     }
 
-    private static DiskFault Begin(string pathPrefix, FaultyCall call, string suffix, int code, int passes, bool holds)
+    private static DiskFault Begin(string pathPrefix, FaultyCall call, string suffix, int code, int passes, bool holds) =>
+        Add(new(pathPrefix, (path, c) => c == call && path.EndsWith(suffix, StringComparison.Ordinal), code, passes) { Holds = holds });
+
+    private static DiskFault Add(DiskFault fault)
     {
-        var fault = new DiskFault(pathPrefix, (path, c) => c == call && path.EndsWith(suffix, StringComparison.Ordinal), code, passes)
-        {
-            Holds = holds,
-        };
         lock (_lock)
         {
             _armed = [.. _armed, fault];

@@ -26,15 +26,18 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
     private async Task LiveAsync()
     {
         var (first, second) = (Cluster.NextNumber(), Cluster.NextNumber());
+        var update = RandomCluster.Write(Name, $"UPDATE content SET number = {second}") with { IdempotencyKey = $"update-{second}" };
+        var isDropped = Random.Next(2) == 0;
         var hasSucceeded =
             await TryAsync(RandomCluster.Write(new CreateDatabaseOperation(Name, IfNotExists: false)))
             && await TryAsync(RandomCluster.Write(Name, "CREATE TABLE content(number)", $"INSERT INTO content VALUES ({first})"))
             && await Backup.TryTakeAsync(Cluster, Name) is { } backup
-            && await TryAsync(RandomCluster.Write(Name, $"UPDATE content SET number = {second}"))
+            && await Cluster.WriteAsync(await Cluster.DrawProcessAsync(), update) is WriteResult.Done
             && await ShowsAsync(second)
             && (Random.Next(2) == 0 || await TryCopyAsync(second))
-            && (Random.Next(2) == 0 || await TryDropAsync())
+            && (!isDropped || await TryDropAsync())
             && await TryRestoreAsync(backup)
+            && (isDropped || await TryRepeatAsync(update))
             && await ShowsAsync(first)
             && await (Random.Next(2) == 0 ? TryDropAsync() : TryMoveAwayAsync());
         if (!hasSucceeded)
@@ -48,6 +51,14 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
     {
         await Cluster.PauseAsync(0.3);
         return await SendAsync(write) is WriteResult.Done;
+    }
+
+    /// <summary>A write from before a restore must be refused, because the restored data may have it or not.</summary>
+    private async Task<bool> TryRepeatAsync(WriteCommand write)
+    {
+        var outcome = OutcomeOf(await Cluster.WriteAsync(await Cluster.DrawProcessAsync(), write, FailureCode.Conflict));
+        Require(outcome != Outcome.Done, $"The write {write.IdempotencyKey} has succeeded again after a restore of {Name}.");
+        return outcome == Outcome.NotDone;
     }
 
     /// <summary>Uses the database as a template. The request is sent twice with one id, as after a lost response.</summary>

@@ -67,9 +67,7 @@ internal sealed class LedgerWorkload : Workload
         var counts = rows.CountBy(number => number).ToDictionary();
         foreach (var (number, outcome) in _outcomes)
         {
-            var count = counts.GetValueOrDefault(number);
-            var isRight = (outcome, count) is (Outcome.Done, 1) or (Outcome.NotDone, 0) or (Outcome.Unknown, <= 1);
-            Require(isRight, $"The write of {number} was answered as {outcome}, but is in {_database} {count} times.");
+            RequireCount(outcome, counts.GetValueOrDefault(number), $"{number} in {_database}");
         }
 
         foreach (var sequence in _sequences)
@@ -126,7 +124,8 @@ internal sealed class LedgerWorkload : Workload
     /// <summary>Sends several writes to one node without waiting in between.</summary>
     private async Task QueueAsync()
     {
-        var process = await Cluster.DrawProcessAsync();
+        // Requests that wait for a frozen process would arrive in any order.
+        var process = await Cluster.DrawProcessAsync(machine => !machine.Clock.IsFrozen);
         var writes = Enumerable.Range(0, Random.Next(2, 8)).Select(_ => Draw()).ToList();
         _sequences.Add([.. writes.Select(queued => queued.Number)]);
         await Task.WhenAll(
@@ -217,7 +216,8 @@ internal sealed class LedgerWorkload : Workload
     private async Task<bool> FollowAsync(long until)
     {
         var position = _position ??= new(Cluster.SetUpAt.Value);
-        var result = await (await Cluster.DrawProcessAsync()).RequestAsync(async node =>
+        var process = await Cluster.DrawProcessAsync();
+        var result = await process.RequestAsync(async node =>
             await node.Changes.FindBeyondLogAsync(position, default) is { } beyond ? throw new FindingException(beyond.Failure.Detail)
             : node.Monitor.View.AppliedIndex.Value < Math.Max(until, position.Index)
                 ? new ChangesResult.NotDone(new(FailureCode.NotReady, ""))
@@ -234,6 +234,7 @@ internal sealed class LedgerWorkload : Workload
         foreach (var piece in (result as ChangesResult.Read)?.Pieces ?? [])
         {
             Cluster.Count("changes followed");
+            Cluster.Promises.CheckChange(process, new(piece.Position.Index));
             _position = piece.Position;
             _feed[^1]
                 .AddRange(piece.Read().Where(change => change.Table == "ledger").Select(change => change.Values!.Single().Value.Integer));

@@ -95,7 +95,9 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
         var plan = ListSql.Draw(Random, _keys, appendProbability: mode == TransactionMode.ReadOnly ? 0 : 0.5, Cluster.NextNumber);
         var process = await Cluster.DrawProcessAsync();
         List<ListStep> steps = [];
+        var start = Cluster.Promises.Begin(process, _database);
         var result = await process.RequestAsync(node => RunAsync(node, mode, plan, steps));
+        Cluster.Promises.CheckWrite(start, RandomCluster.Write(_database), steps.Any(step => step is ListStep.Append) ? result : null);
         Cluster.Judge(
             process,
             $"{mode} transaction: {string.Join(", ", steps)}",

@@ -46,6 +46,14 @@ internal abstract class Workload(RandomCluster cluster)
         }
     }
 
+    /// <summary>An acknowledged write must be there once, a refused one never, and any other at most once.</summary>
+    /// <exception cref="FindingException">It is not.</exception>
+    protected static void RequireCount(Outcome outcome, long count, string write) =>
+        Require(
+            (outcome, count) is (Outcome.Done, 1) or (Outcome.NotDone, 0) or (Outcome.Unknown, <= 1),
+            $"The write of {write} was answered as {outcome}, but is there {count} times."
+        );
+
     /// <summary>Runs a client that repeats a step, with random pauses of up to some seconds.</summary>
     protected async Task RepeatAsync(Func<Task> step, double pauseSecondsMax, CancellationToken stop)
     {

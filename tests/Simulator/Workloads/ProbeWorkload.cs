@@ -1,0 +1,124 @@
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Checkers.Linearizability;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>
+/// Asks nodes for promises at the moments when these are hardest to keep: just after a write, and while another read is being confirmed.
+/// The <see cref="PromiseChecker"/> judges the answers.
+/// </summary>
+internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
+{
+    // The highest counter that a write has returned, or a process has shown. The index of a read could be right, and its data wrong.
+    private readonly Dictionary<string, long> _acknowledged = [];
+    private readonly Dictionary<(SimulatedProcess, string Database), long> _shown = [];
+
+    // The counters that writes have returned, and the last reads, with their indexes.
+    private readonly List<(string Database, LogIndex Index, long Counter)> _writes = [];
+    private readonly List<(string Database, LogIndex Index, long Counter)> _reads = [];
+    private readonly Dictionary<(string Database, long Number), Outcome> _outcomes = [];
+
+    public override IReadOnlyList<string> Schema => ["CREATE TABLE probe AS SELECT 0 AS n", "CREATE TABLE patient(number)"];
+
+    public override IEnumerable<Task> Start(CancellationToken stop) =>
+        [RepeatAsync(ReadBehindWriteAsync, 0.3, stop), RepeatAsync(AskAllAsync, 0.2, stop)];
+
+    public override async Task CheckAsync()
+    {
+        foreach (var ((database, number), outcome) in _outcomes.ToList())
+        {
+            var found = await Cluster.QueryUntilDoneAsync(database, $"SELECT count(*) FROM patient WHERE number = {number}");
+            RequireCount(outcome, found.Rows.Rows[0][0].Integer, $"{number} in {database}");
+        }
+    }
+
+    /// <summary>Writes to each database without an idempotency key, with a time limit that outlasts a short fault.</summary>
+    public Task InsertPatientlyAsync(SimulatedProcess process) =>
+        Task.WhenAll(
+            RandomCluster.Databases.Select(async database =>
+            {
+                var number = Cluster.NextNumber();
+                var write = RandomCluster.Write(database, $"INSERT INTO patient VALUES ({number})");
+                _outcomes[(database, number)] = Outcome.Unknown;
+                var result = await process.RequestAsync(node => node.Writes.WriteAsync(write, TimeSpan.FromSeconds(10), null, default));
+                _outcomes[(database, number)] = OutcomeOf(Cluster.Judge(process, write, result));
+            })
+        );
+
+    private async Task ReadBehindWriteAsync()
+    {
+        var (writer, reader, database) = (
+            await Cluster.DrawProcessAsync(),
+            await Cluster.DrawProcessAsync(),
+            Random.Pick(RandomCluster.Databases)
+        );
+        var write = Cluster.WriteAsync(writer, RandomCluster.Write(database, "UPDATE probe SET n = n + 1 RETURNING n"));
+        List<Task> reads = [];
+        for (var count = 0; count < 10 && !write.IsCompleted && reader.IsRunning; count++)
+        {
+            reads.Add(count % 2 == 0 ? AskAsync(reader) : ReadAsync(writer, database, new(MinIndex: Cluster.SetUpAt)));
+            await Cluster.PauseAsync(0.001);
+        }
+
+        if (await write is WriteResult.Done { Index: var index, Results: [{ Rows.Rows: [[{ Integer: var counter }]] }] })
+        {
+            _writes.Add((database, index, counter));
+            _acknowledged[database] = Math.Max(counter, _acknowledged.GetValueOrDefault(database));
+            _shown[(writer, database)] = Math.Max(counter, _shown.GetValueOrDefault((writer, database)));
+            reads.Add(ReadAsync(writer, database, new()));
+            reads.Add(ReadAsync(reader, database, Random.Next(2) == 0 ? new(IsStrong: true) : new(MinIndex: index)));
+        }
+
+        await Task.WhenAll(reads);
+        foreach (var read in _reads)
+        {
+            var last = _writes.FindLast(write => write.Database == read.Database && write.Index <= read.Index);
+            Require(read.Counter >= last.Counter, $"The read {read} has the index of the write {last}, but not its data.");
+        }
+
+        _reads.Clear();
+    }
+
+    /// <summary>Only <see cref="ReadBehindWriteAsync"/> writes the counter, so a minimum index is that of its last value.</summary>
+    private async Task ReadAsync(SimulatedProcess process, string database, ReadConsistency consistency)
+    {
+        var isCurrent = consistency.IsStrong || consistency.MinIndex > Cluster.SetUpAt;
+        var least = Math.Max(_shown.GetValueOrDefault((process, database)), isCurrent ? _acknowledged.GetValueOrDefault(database) : 0);
+        if (process.IsRunning && await Cluster.QueryAsync(process, database, "SELECT n FROM probe", consistency) is { } found)
+        {
+            var counter = found.Rows.Rows[0][0].Integer;
+            Require(counter >= least, $"A read of {database} on node {process.Id} with {consistency} shows {counter} after {least}.");
+            _reads.Add((database, found.Index, counter));
+            _shown[(process, database)] = Math.Max(counter, _shown.GetValueOrDefault((process, database)));
+        }
+    }
+
+    /// <summary>Also reaches a leader that is cut off, or was frozen.</summary>
+    private Task AskAllAsync()
+    {
+        var database = Random.Pick(RandomCluster.Databases);
+        ReadConsistency recent = new(MinIndex: Cluster.SetUpAt, StalenessMax: TimeSpan.FromMilliseconds(60));
+        var requests = Cluster
+            .Members.Where(machine => machine.Node is not null)
+            .Select(machine => Random.Next(2) == 0 ? AskAsync(machine.Process!) : ReadAsync(machine.Process!, database, recent));
+        return Task.WhenAny(Cluster.FailFastAsync(Task.WhenAll(requests)), Cluster.PauseAsync(0.2));
+    }
+
+    private Task<string?> AskAsync(SimulatedProcess process) =>
+        process.RequestAsync(async node =>
+        {
+            var start = Cluster.Promises.Begin(process, database: "");
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(0.5), Cluster.Time);
+            var index = node.Replica.Raft.ReadIndexAsync(limit.Token);
+            await index.SuppressThrowing();
+            if (index.IsCompletedSuccessfully && !process.IsKilled)
+            {
+                Cluster.Promises.CheckReadIndex(start, await index);
+            }
+
+            return "";
+        });
+}
