@@ -9,12 +9,21 @@ internal sealed class ReplayVoteTally
     private readonly Membership _members;
     private readonly Dictionary<NodeId, ulong> _votes;
 
+    // For each result, the number of voters' files that have it and are no copies of each other.
+    private readonly Dictionary<ulong, int> _witnessCounts;
+
     /// <param name="members">The members; only voters count.</param>
     /// <param name="votes">What nodes saw. Those that have not answered are missing.</param>
     public ReplayVoteTally(Membership members, IReadOnlyDictionary<NodeId, EffectVote> votes)
     {
         _members = members;
         _votes = votes.ToDictionary(o => o.Key, o => o.Value.Effect);
+        _witnessCounts = votes
+            .Where(vote => members.IsVoter(vote.Key))
+            .Select(vote => (vote.Value.Effect, vote.Value.Origin))
+            .Distinct()
+            .CountBy(witness => witness.Effect)
+            .ToDictionary();
         VoterCount = members.Voters.Count();
         Quorum = Raft.Quorum.Size(VoterCount);
 
@@ -39,15 +48,21 @@ internal sealed class ReplayVoteTally
 
     /// <summary>
     /// Whether no result can get a majority, whatever the missing voters report. Copies count here, or a changed file and its copy would
-    /// win against a good one by way of a tie.
+    /// win against a good one by way of a tie. Nor is it a tie if the recorded result has copies among its votes, and fewer witnesses
+    /// than another one: of four voters, a changed file and its copy would replace two good ones.
     /// </summary>
     public bool IsTie
     {
         get
         {
             var counts = _votes.Where(vote => _members.IsVoter(vote.Key)).CountBy(vote => vote.Value).Select(same => same.Value).ToList();
+            var voteCount = _votes.Count(vote => _members.IsVoter(vote.Key) && vote.Value == LocalReplayResults.AsRecorded);
+            var witnessCount = _witnessCounts.GetValueOrDefault(LocalReplayResults.AsRecorded);
+
             // With two voters, a single damaged file on the leader would be enough to replace the only good one.
-            return VoterCount > 2 && counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum;
+            return VoterCount > 2
+                && counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum
+                && (witnessCount == voteCount || witnessCount == _witnessCounts.Values.Max());
         }
     }
 

@@ -60,6 +60,15 @@ public sealed class ReplayVoteTallyTests
     public void It_is_a_tie_only_if_the_missing_votes_cannot_make_a_majority(string votes, int voters, bool isTie) =>
         Judge(votes, voters).IsTie.Should().Be(isTie);
 
+    [Theory]
+    [InlineData("rxxr", "0120", false)]
+    [InlineData("rxxr", "0110", true)]
+    [InlineData("rxxr", "0113", true)]
+    [InlineData("rxxyy", "01234", true)]
+    [InlineData("rrxxy", "00234", false)]
+    public void A_file_and_its_copy_win_no_tie_against_more_witnesses(string votes, string origins, bool isTie) =>
+        Judge(votes, votes.Length, origins).IsTie.Should().Be(isTie);
+
     [Fact]
     public void The_description_lists_the_votes_and_the_missing_nodes()
     {
