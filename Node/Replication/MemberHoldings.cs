@@ -24,7 +24,18 @@ internal sealed class MemberHoldings(
     /// <summary>What this node has.</summary>
     /// <remarks>A snapshot makes databases missing before it advances the log, so the indexes must be read first.</remarks>
     public Holdings Own =>
-        new(raft.CommitIndex, log.LastIndex, databases.IsOpen ? databases.Missing.All.Count : int.MaxValue, copies.HasUnconfirmed);
+        new(
+            raft.CommitIndex,
+            log.LastIndex,
+            databases.IsOpen && !MayLackNeededEntries ? databases.Missing.All.Count : int.MaxValue,
+            copies.HasUnconfirmed
+        );
+
+    /// <summary>
+    /// Whether this node has no vote, and its log begins after an entry that the voters may need. A read replica deletes such entries, and
+    /// may be restarted as an ordinary node. It must not become a voter yet: as the leader, it would make others give up their files.
+    /// </summary>
+    private bool MayLackNeededEntries => !directory.Membership.IsVoter(directory.Self) && log.BaseIndex > FindDispensableByVoters(true);
 
     /// <summary>The entry after which the slowest peer that is catching up needs the log; null if none does.</summary>
     public LogIndex? CatchUpFrom => directory.Peers.Min(reports.CatchesUpFrom);
@@ -64,9 +75,9 @@ internal sealed class MemberHoldings(
             return index;
         }
 
-        // After a start, this node has no reports yet. But what it has deleted was dispensable, unless it is a read replica.
+        // After a start, this node has no reports yet. But what a voter has deleted was dispensable.
         var (dispensable, deleted) = (FindDispensableByVoters(trustsCopies: true), log.BaseIndex);
-        return isReadReplica && deleted > dispensable ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
+        return MayLackNeededEntries ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
     }
 
     private LogIndex FindDispensableByVoters(bool trustsCopies) =>

@@ -101,7 +101,9 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
 /// <summary>What a node has.</summary>
 /// <param name="Committed">The last entry in its log that it knows to be committed.</param>
 /// <param name="Last">The last entry in its log.</param>
-/// <param name="MissingCount">The number of databases of which it has no file; <see cref="int.MaxValue"/> if it has no files.</param>
+/// <param name="MissingCount">
+/// The number of databases of which it has no file; <see cref="int.MaxValue"/> if it has no files, or a log that no voter may have.
+/// </param>
 /// <param name="HasUnconfirmed">Whether one of its files is a copy that may have the faults of another node's.</param>
 internal readonly record struct Holdings(LogIndex Committed, LogIndex Last, int MissingCount, bool HasUnconfirmed = false);
 

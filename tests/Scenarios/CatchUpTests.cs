@@ -411,6 +411,32 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    public async Task A_former_read_replica_gets_no_vote_while_the_voters_need_entries_that_it_has_deleted()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.JoinAsync(3, isReadReplica: true);
+        await cluster.StopAsync(2);
+        await OutrunAsync(cluster);
+        var copies = cluster.Network.Drop(letter => letter is { To: 2, Message: SnapshotOffer { Database: not DatabaseName.Cluster } });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair is not null, "node 2 follows the log without its copy");
+        await cluster.CrashAsync(1);
+        await WriteAsync(cluster, 0, "a", count: 50);
+        await cluster.UntilAsync(
+            () => cluster[3].Monitor.View.FirstLogIndex > cluster[0].Monitor.View.FirstLogIndex,
+            "it has deleted more"
+        );
+        await cluster.StopAsync(3);
+
+        await cluster.JoinAsync(3);
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+
+        cluster[0].Topology.Membership.IsVoter(new(3)).Should().BeFalse("as the leader, it would make node 1 give up its file");
+        copies.Remove();
+        await cluster.UntilAsync(() => cluster[0].Topology.Membership.IsVoter(new(3)), "it votes");
+    }
+
+    [Scenario]
     public async Task A_read_replica_keeps_its_old_database_until_the_copy_has_arrived()
     {
         await using var cluster = await StartAsync();
