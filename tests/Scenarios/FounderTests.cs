@@ -1,5 +1,6 @@
 using DistDb.Node.Recovery;
 using DistDb.Node.Storage;
+using DistDb.Node.Transport;
 using DistDb.Tests.Simulator;
 using static DistDb.Tests.Scenarios.TenantCluster;
 
@@ -22,6 +23,28 @@ public sealed class FounderTests
 
         await RequireHealedAsync(cluster, "a", 1);
         cluster[0].Topology.ClusterId.Should().Be(id);
+    }
+
+    [Scenario]
+    public async Task A_node_that_asks_to_join_while_the_founder_listens_does_not_keep_it_from_forming_the_cluster()
+    {
+        await using var cluster = await ScenarioCluster.FormAsync(_ => Options with { Raft = new() }, size: 1);
+        await cluster.CrashAsync(0);
+        cluster.Wipe(0);
+        await cluster.StartFounderAsync();
+
+        await cluster.JoinAsync(1);
+        var join = new MembershipRequest(0, new JoinChange(new(1), cluster[1].Replica.Log.LogId, cluster[1].Topology.AddressOf(new(1))));
+
+        // So a request always comes before the founder's periodic work.
+        using var repeater = cluster.Time.CreateTimer(
+            _ => cluster.Network.Inject(new(1, 0, join)),
+            null,
+            TimeSpan.Zero,
+            TimeSpan.FromMilliseconds(1)
+        );
+
+        await cluster.UntilAsync(() => cluster.Running.All(node => node.Readiness.IsReady), "both are ready", TimeSpan.FromSeconds(5));
     }
 
     [Scenario]
