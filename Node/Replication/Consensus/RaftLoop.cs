@@ -61,7 +61,7 @@ internal sealed class RaftLoop : IDisposable
     private readonly List<TaskCompletionSource> _awaitingCommitIndex = [];
     private readonly LogThrottle _throttle;
     private readonly StartupCommitPoint _start = new();
-    private readonly FollowerPulse _pulse = new();
+    private readonly FollowerPulse _pulse;
     private Leadership _leadership;
     private ClusterView _view;
     private long _commitIndex;
@@ -116,6 +116,7 @@ internal sealed class RaftLoop : IDisposable
         );
         _leadership = new(core.Term, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
         _commitIndex = core.CommitIndex.Value;
+        _pulse = new(_time);
         _view = BuildView(isNew: false);
         _reads = new(core, roundTicksMax: 2 * options.Raft.HeartbeatTicks, firstContext: options.Runtime.NextRandom(long.MaxValue / 2));
     }
@@ -158,7 +159,7 @@ internal sealed class RaftLoop : IDisposable
                 return null;
             }
 
-            TimeSpan[] silences = [TimeSpan.Zero, .. View.Followers.Where(f => f.IsVoter).Select(f => SilenceOf(f.Id)).Order()];
+            TimeSpan[] silences = [TimeSpan.Zero, .. View.Followers.Where(f => f.IsVoter).Select(f => _pulse.TimeSilent(f.Id)).Order()];
             return (termStart, silences[Quorum.Size(silences.Length) - 1]);
         }
     }
