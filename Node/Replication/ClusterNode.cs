@@ -105,7 +105,18 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         // Whole databases
         TransferFolder = new(folder, logger);
         Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, runtime);
-        Loader = new(options.Writes.ResendInterval, databases, pending, applied, Writes, _sqlite, availability, runtime, logger);
+        Loader = new(
+            options.Writes.ResendInterval,
+            databases,
+            pending,
+            applied,
+            Writes,
+            _sqlite,
+            availability,
+            name => replica.Directory.Peers.Any(peer => replica.Reports.SurelyHas(peer, name)),
+            runtime,
+            logger
+        );
         Templates = new(TransferFolder, databases, applied, Barrier, Writes, Backups, Loader, availability, runtime);
         Moves = new(options.RequestTimeout, databases, applied, Authority, replica.Pinner, Barrier, Writes, Transactions, Loader, runtime);
 

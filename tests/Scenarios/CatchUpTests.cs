@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Recovery;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
@@ -408,6 +409,30 @@ public sealed class CatchUpTests
         await cluster.SettleAsync();
         await RequireHealedAsync(cluster, "a", 301);
         Copied(cluster).Should().BeEmpty();
+    }
+
+    [Scenario]
+    public async Task A_restore_keeps_the_keys_of_a_database_that_only_the_master_lacks()
+    {
+        await using var cluster = await StartAsync();
+        WriteCommand write = new()
+        {
+            Database = "a",
+            Statements = [ScenarioCluster.Sql("UPDATE t SET n = n + 1")],
+            IdempotencyKey = "once",
+        };
+        (await cluster[1].Writes.WriteAsync(write, cluster[1].Timeouts.Default, null, default)).Should().BeOfType<WriteResult.Done>();
+        await cluster.ElectAsync(1);
+        await cluster.StopAsync(0);
+        DatabaseFile.Delete(cluster.FolderOf(0).DatabasePath("a"));
+        cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "a" });
+        await cluster.StartAsync(0);
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+
+        await RestoreAsync(cluster, "c", "a");
+
+        var repeated = await cluster[1].Writes.WriteAsync(write, cluster[1].Timeouts.Default, null, default);
+        repeated.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.Conflict);
     }
 
     [Scenario]

@@ -63,4 +63,8 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     /// <summary>Whether a peer is connected and reports, and is not known to lack or doubt a file.</summary>
     public bool IsTrusted(NodeId peer, string name) =>
         TroubleOf(peer) < int.MaxValue && _reports.GetValueOrDefault(peer)?.Doubted.Contains(name) != true;
+
+    /// <summary>Like <see cref="IsTrusted"/>, but false without a report that names all files in doubt.</summary>
+    public bool SurelyHas(NodeId peer, string name) =>
+        IsTrusted(peer, name) && _reports.GetValueOrDefault(peer) is { Doubted.Count: < NodeReport.DoubtedMax };
 }

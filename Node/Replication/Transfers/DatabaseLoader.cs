@@ -10,6 +10,7 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Transfers;
 
 /// <summary>Turns files into databases on all nodes, by way of staging databases (ADR 14). Thread safe.</summary>
+/// <param name="isAtPeer">Whether a connected peer has a good file of a database.</param>
 internal sealed class DatabaseLoader(
     TimeSpan resendInterval,
     DatabaseSet databases,
@@ -18,6 +19,7 @@ internal sealed class DatabaseLoader(
     WriteService writer,
     SqliteUpgrade sqlite,
     NodeAvailability availability,
+    Func<string, bool> isAtPeer,
     NodeRuntime runtime,
     ILogger logger
 )
@@ -174,7 +176,8 @@ internal sealed class DatabaseLoader(
                 return new WriteResult.NotDone(failure);
             }
 
-            var isLost = databases.Missing.Contains(load.Name) || availability.IsStoppedByBug(load.Name);
+            // A master that is only catching up must not discard the keys, or repeated writes would be executed again.
+            var isLost = (databases.Missing.Contains(load.Name) && !isAtPeer(load.Name)) || availability.IsStoppedByBug(load.Name);
             load = load with { ByteCount = length, IsOfLost = load.Replaces && isLost };
             var result = await pending
                 .SubmitAsync(command with { Operation = load }, runtime.Time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
