@@ -59,8 +59,8 @@ internal sealed class ReplayVoteTally
             var voteCount = _votes.Count(vote => _members.IsVoter(vote.Key) && vote.Value == LocalReplayResults.AsRecorded);
             var witnessCount = _witnessCounts.GetValueOrDefault(LocalReplayResults.AsRecorded);
 
-            // With two voters, a single damaged file on the leader would be enough to replace the only good one.
-            return VoterCount > 2
+            // With two witnesses, a single damaged file on the leader would be enough to replace the only good one and its copies.
+            return _witnessCounts.Values.Sum() > 2
                 && counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum
                 && (witnessCount == voteCount || witnessCount == _witnessCounts.Values.Max());
         }

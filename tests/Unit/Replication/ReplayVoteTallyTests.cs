@@ -62,11 +62,11 @@ public sealed class ReplayVoteTallyTests
 
     [Theory]
     [InlineData("rxxr", "0120", false)]
-    [InlineData("rxxr", "0110", true)]
+    [InlineData("rxxr", "0110", false)]
     [InlineData("rxxr", "0113", true)]
     [InlineData("rxxyy", "01234", true)]
     [InlineData("rrxxy", "00234", false)]
-    public void A_file_and_its_copy_win_no_tie_against_more_witnesses(string votes, string origins, bool isTie) =>
+    public void A_file_and_its_copy_win_no_tie_against_more_witnesses_or_the_only_other_one(string votes, string origins, bool isTie) =>
         Judge(votes, votes.Length, origins).IsTie.Should().Be(isTie);
 
     [Fact]
