@@ -27,15 +27,18 @@ internal sealed class MemberHoldings(
         new(
             raft.CommitIndex,
             log.LastIndex,
-            databases.IsOpen && !MayLackNeededEntries ? databases.Missing.All.Count : int.MaxValue,
+            databases.IsOpen && HasLogOfVoter ? databases.Missing.All.Count : int.MaxValue,
             copies.HasUnconfirmed
         );
 
+    private bool IsVoter => directory.Membership.IsVoter(directory.Self);
+
     /// <summary>
-    /// Whether this node has no vote, and its log begins after an entry that the voters may need. A read replica deletes such entries, and
-    /// may be restarted as an ordinary node. It must not become a voter yet: as the leader, it would make others give up their files.
+    /// Whether this node has all entries that the voters may need, and will keep them. A read replica deletes such entries, also after its
+    /// last report, and may be restarted as an ordinary node. It must not become a voter yet: as the leader, it would make others give up
+    /// their files.
     /// </summary>
-    private bool MayLackNeededEntries => !directory.Membership.IsVoter(directory.Self) && log.BaseIndex > FindDispensableByVoters(true);
+    private bool HasLogOfVoter => IsVoter || (!isReadReplica && log.BaseIndex <= FindDispensableByVoters(trustsCopies: true));
 
     /// <summary>The entry after which the slowest peer that is catching up needs the log; null if none does.</summary>
     public LogIndex? CatchUpFrom => directory.Peers.Min(reports.CatchesUpFrom);
@@ -77,7 +80,7 @@ internal sealed class MemberHoldings(
 
         // After a start, this node has no reports yet. But what a voter has deleted was dispensable.
         var (dispensable, deleted) = (FindDispensableByVoters(trustsCopies: true), log.BaseIndex);
-        return MayLackNeededEntries ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
+        return !IsVoter && deleted > dispensable ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
     }
 
     private LogIndex FindDispensableByVoters(bool trustsCopies) =>
