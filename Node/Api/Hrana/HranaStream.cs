@@ -62,6 +62,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     // Whether a statement of that transaction has failed or was skipped. If it then commits nothing, another attempt still could.
     private bool _hasMissedStep;
+
+    // Whether a step that would have ended that transaction was skipped.
+    private bool _hasSkippedEnd;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
@@ -237,9 +240,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
-        var key = KeyOf(shape, request);
+        var (key, keyOutside) = (KeyOf(shape, request), KeyOutside(shape, request));
         var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
+
+        // A BEGIN that has replaced a lost transaction needs its key itself.
+        NoteUnused(_hasSkippedEnd ? keyOutside : null, failure: null, request);
         if (failure is null)
         {
             return new HranaOutcome(result, null);
@@ -290,7 +296,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             outcomes.Add(holds ? await ExecuteAsync(step.Statement, next) : default);
             if (!holds && request.Key is not null)
             {
-                NoteUnused(KeyOf(new(step.Statement.Statement.Sql), next, isSkipped: true), failure: null, request);
+                Skip(new(step.Statement.Statement.Sql), next, isOpen: !IsAutocommit);
                 _hasMissedStep = true;
             }
         }
@@ -314,8 +320,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 for (var isOpen = !IsAutocommit; key is null && hasNext && request.Key is not null; hasNext = statements.MoveNext())
                 {
                     var later = new StatementShape(statements.Current.Text);
-                    key = KeyOf(later, request.At(++i), isSkipped: true, isOpen);
-                    NoteUnused(key, failure: null, request);
+                    key = Skip(later, request.At(++i), isOpen);
                     isOpen &= !EndsTransaction(later);
                 }
 
@@ -381,6 +386,23 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             (true, { Verb: not TransactionVerb.Rollback }) when EndsTransaction(statement) => _commitKey,
             _ => null,
         };
+
+    /// <summary>
+    /// The key that a statement of the open transaction has in an attempt that has not skipped its end; null if there is none. Without a
+    /// fence, that attempt would commit the statement alone, although this one rolls it back or commits it too.
+    /// </summary>
+    private string? KeyOutside(StatementShape statement, HranaRequest request) =>
+        _hasSkippedEnd && _commitKey is not null && !IsAutocommit ? KeyOf(statement, request, isSkipped: true, isOpen: false) : null;
+
+    /// <summary>Takes note of a statement that this attempt does not execute. Returns its key, or null.</summary>
+    /// <param name="isOpen">Whether a transaction is open before it.</param>
+    private string? Skip(StatementShape statement, HranaRequest request, bool isOpen)
+    {
+        var key = KeyOf(statement, request, isSkipped: true, isOpen) ?? KeyOutside(statement, request);
+        NoteUnused(key, failure: null, request);
+        _hasSkippedEnd |= isOpen && EndsTransaction(statement);
+        return key;
+    }
 
     private bool EndsTransaction(StatementShape statement) =>
         statement.Control is { Verb: TransactionVerb.Commit or TransactionVerb.Rollback }
@@ -659,7 +681,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         // Also if it fails, because the transaction's COMMIT must then get a fence.
         var mayWrite = begin.Mode != TransactionMode.ReadOnly;
-        (_commitKey, _hasMissedStep) = (mayWrite ? request.StatementKey : null, false);
+        (_commitKey, _hasMissedStep, _hasSkippedEnd) = (mayWrite ? request.StatementKey : null, false, false);
         if (_commitKey is not null && await Unused.FenceAsync(request) is { } unsettled)
         {
             return (null, unsettled);

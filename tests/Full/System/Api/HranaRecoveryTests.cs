@@ -159,6 +159,38 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Theory]
+    [InlineData("skipped_commit", "COMMIT", "ROLLBACK", "0")]
+    [InlineData("skipped_rollback", "ROLLBACK", "ROLLBACK", "0")]
+    [InlineData("skipped_first_commit", "COMMIT", "COMMIT", "1")]
+    public async Task Write_after_a_skipped_end_of_its_transaction_is_not_committed_alone_by_another_attempt(
+        string database,
+        string skipped,
+        string last,
+        string count
+    )
+    {
+        var stream = await OpenAsync(database);
+        var other = new HranaClient(api.Cluster.Master, database);
+        await ExecuteAsync(other, "INSERT INTO t (rowid, a) VALUES (0, 'obstacle')");
+        object[] steps =
+        [
+            new { stmt = new { sql = "BEGIN IMMEDIATE" } },
+            new { stmt = new { sql = "INSERT INTO t (rowid, a) VALUES (0, 'first')" } },
+            new { stmt = new { sql = skipped }, condition = new { type = "ok", step = 1 } },
+            new { stmt = new { sql = "INSERT INTO t VALUES ('second')" } },
+            new { stmt = new { sql = last } },
+        ];
+        stream.Key = "key";
+        await stream.SendAsync(new { type = "batch", batch = new { steps } });
+        await ExecuteAsync(other, "DELETE FROM t WHERE rowid = 0");
+
+        stream.Baton = null;
+        await stream.PostAsync(new { type = "batch", batch = new { steps } });
+
+        (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be(count);
+    }
+
+    [Theory]
     [InlineData("read_alone", "{0}; INSERT INTO t VALUES (1)")]
     [InlineData("read_before_begin", "{0}; BEGIN; INSERT INTO t VALUES (1); COMMIT")]
     [InlineData("read_in_transaction", "BEGIN; {0}; INSERT INTO t VALUES (1); COMMIT")]
