@@ -427,7 +427,7 @@ public sealed class CatchUpTests
         DatabaseFile.Delete(cluster.FolderOf(0).DatabasePath("a"));
         cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "a" });
         await cluster.StartAsync(0);
-        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        await cluster.UntilAsync(() => cluster[0].Replica.Reports.SurelyHas(new(1), "a"), "the master has the leader's report");
 
         await RestoreAsync(cluster, "c", "a");
 
