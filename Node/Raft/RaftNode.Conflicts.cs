@@ -24,7 +24,7 @@ internal sealed partial class RaftNode
     public bool Holds(LogIndex index, Term term) => _log.TermAt(index) == term;
 
     /// <summary>The term of the entry at <see cref="CommitIndex"/>.</summary>
-    public Term CommitTerm => _log.TermAt(CommitIndex)!.Value;
+    private Term CommitTerm => _log.TermAt(CommitIndex)!.Value;
 
     /// <summary>
     /// Whether the leader's log differs from this one in a committed entry, according to its term at an index. The message must then be

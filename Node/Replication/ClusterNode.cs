@@ -131,7 +131,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             _catchUp,
             replica.Disks
         );
-        _trips = new(raft, time);
+        _trips = new(raft, replica.Staleness.ReadIndexAsync, time);
         Readiness = new(
             databases,
             raft,

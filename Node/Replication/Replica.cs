@@ -57,7 +57,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         var (runtime, time) = (options.Runtime, options.Runtime.Time);
         Timeouts = new(options.RequestTimeout, options.RequestTimeoutMax, time);
         Position = new(runtime);
-        Staleness = new(Position, time);
         try
         {
             // Files
@@ -274,13 +273,14 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Repair.Start(clusterHealth);
 
             // Reads
+            Staleness = new(Position, Raft.ReadIndexAsync, time);
             Barrier = new(
                 Scheduler,
                 Position,
                 Health,
                 Availability,
-                Raft.ReadIndexAsync,
-                () => Staleness.Measure(Raft.MajorityContact),
+                Staleness.ReadIndexAsync,
+                Staleness.Measure,
                 options.RequestTimeout,
                 time
             );
@@ -492,8 +492,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     void IRaftEvents.EntriesReceived(IReadOnlyList<Entry> entries) => Scheduler.Received(entries);
 
     void IRaftEvents.Committed(LogIndex index) => Scheduler.Committed(index);
-
-    void IRaftEvents.CommitIndexReceived(LogIndex index) => Staleness.Receive(index);
 
     void IRaftEvents.MembershipChanged(ClusterView view) => _membership.OnMembershipChanged(view);
 

@@ -1,3 +1,4 @@
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Reads;
 using DistDb.Tests.Simulator;
 using static DistDb.Tests.Scenarios.TenantCluster;
@@ -18,7 +19,43 @@ public sealed class StalenessTests
         await Task.Delay(TimeSpan.FromSeconds(2), cluster.Time);
 
         cluster.Machines[0].Clock.IsFrozen = false;
-        var read = await cluster[0]
+
+        (await ReadAsync(cluster, 0)).Should().BeOfType<QueryResult.NotDone>();
+    }
+
+    [Scenario]
+    public async Task Heartbeats_that_arrive_late_do_not_make_old_data_recent()
+    {
+        await using var cluster = await StartAsync();
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+        var held = cluster.Network.Hold(letter => letter.To == 2);
+        await cluster.UntilAsync(() => held.Matched.Exists(letter => letter.Raft is AppendEntries), "a heartbeat is on its way");
+        var heartbeat = held.Matched.First(letter => letter.Raft is AppendEntries);
+        await WriteAsync(cluster, 0, "a");
+        await Task.Delay(TimeSpan.FromSeconds(2), cluster.Time);
+
+        cluster.Network.Inject(heartbeat);
+        await cluster.UntilAsync(
+            () => cluster.Network.Delivered.Any(letter => ReferenceEquals(letter, heartbeat)),
+            "node 2 has got the heartbeat"
+        );
+
+        (await ReadAsync(cluster, 2)).Should().BeOfType<QueryResult.NotDone>();
+    }
+
+    [Scenario]
+    public async Task A_node_with_recent_data_needs_no_other_node()
+    {
+        await using var cluster = await StartAsync();
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+
+        cluster.Network.CutOff(2);
+
+        (await ReadAsync(cluster, 2)).Should().BeOfType<QueryResult.Done>();
+    }
+
+    private static async Task<QueryResult> ReadAsync(ScenarioCluster cluster, int node) =>
+        await cluster[node]
             .Reads.QueryAsync(
                 "a",
                 ScenarioCluster.Sql("SELECT n FROM t"),
@@ -26,7 +63,4 @@ public sealed class StalenessTests
                 new(TimeSpan.FromSeconds(1)) { Caller = RandomCluster.Client },
                 default
             );
-
-        read.Should().BeOfType<QueryResult.NotDone>();
-    }
 }

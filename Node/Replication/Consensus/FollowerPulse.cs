@@ -5,28 +5,25 @@ namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
 /// Tracks how long each follower has not responded to the leader. It counts ticks of the Raft loop, not time, so that a leader whose
-/// process was suspended reads its followers' messages before it judges them. Only <see cref="TicksSilent"/> and
-/// <see cref="TimeSilent"/> are thread safe.
+/// process was suspended reads its followers' messages before it judges them. Only <see cref="TicksSilent"/> is thread safe.
 /// </summary>
-internal sealed class FollowerPulse(TimeProvider time)
+internal sealed class FollowerPulse
 {
-    private readonly ConcurrentDictionary<NodeId, (long AtTick, long AtTime, long PartCount)> _last = [];
+    private readonly ConcurrentDictionary<NodeId, (long AtTick, long PartCount)> _last = [];
     private long _ticks;
     private long _begunAt;
-    private long _begunAtTime;
 
     /// <summary>Starts a new term as the leader.</summary>
     public void Begin()
     {
         _last.Clear();
         Volatile.Write(ref _begunAt, _ticks);
-        Volatile.Write(ref _begunAtTime, time.GetTimestamp());
     }
 
     public void Tick(int count) => Volatile.Write(ref _ticks, _ticks + count);
 
     /// <summary>A follower responded.</summary>
-    public void Receive(NodeId follower) => _last[follower] = (_ticks, time.GetTimestamp(), _last.GetValueOrDefault(follower).PartCount);
+    public void Receive(NodeId follower) => _last[follower] = (_ticks, _last.GetValueOrDefault(follower).PartCount);
 
     /// <summary>
     /// Records how many parts of a follower's large message have arrived since the start. Its responses are queued behind that message.
@@ -35,15 +32,11 @@ internal sealed class FollowerPulse(TimeProvider time)
     {
         if (_last.GetValueOrDefault(follower).PartCount != count)
         {
-            _last[follower] = (_ticks, time.GetTimestamp(), count);
+            _last[follower] = (_ticks, count);
         }
     }
 
     /// <summary>Ticks since a follower's last response, or since this node became the leader.</summary>
     public long TicksSilent(NodeId follower) =>
         Volatile.Read(ref _ticks) - (_last.TryGetValue(follower, out var last) ? last.AtTick : Volatile.Read(ref _begunAt));
-
-    /// <summary>The same by the clock, which also runs while this process is suspended, and another node may be elected.</summary>
-    public TimeSpan TimeSilent(NodeId follower) =>
-        time.GetElapsedTime(_last.TryGetValue(follower, out var last) ? last.AtTime : Volatile.Read(ref _begunAtTime));
 }

@@ -14,12 +14,6 @@ internal interface IRaftEvents
     /// <summary>The log is committed up to this entry.</summary>
     void Committed(LogIndex index);
 
-    /// <summary>
-    /// A follower received the commit index of a leader that has committed an entry of its term. It may be higher than the end of the
-    /// follower's log.
-    /// </summary>
-    void CommitIndexReceived(LogIndex index);
-
     /// <summary>The membership in <see cref="RaftLoop.View"/> changed, or was committed.</summary>
     void MembershipChanged(ClusterView view);
 

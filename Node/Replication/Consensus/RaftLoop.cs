@@ -61,7 +61,7 @@ internal sealed class RaftLoop : IDisposable
     private readonly List<TaskCompletionSource> _awaitingCommitIndex = [];
     private readonly LogThrottle _throttle;
     private readonly StartupCommitPoint _start = new();
-    private readonly FollowerPulse _pulse;
+    private readonly FollowerPulse _pulse = new();
     private Leadership _leadership;
     private ClusterView _view;
     private long _commitIndex;
@@ -116,7 +116,6 @@ internal sealed class RaftLoop : IDisposable
         );
         _leadership = new(core.Term, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
         _commitIndex = core.CommitIndex.Value;
-        _pulse = new(_time);
         _view = BuildView(isNew: false);
         _reads = new(core, roundTicksMax: 2 * options.Raft.HeartbeatTicks, firstContext: options.Runtime.NextRandom(long.MaxValue / 2));
     }
@@ -145,24 +144,6 @@ internal sealed class RaftLoop : IDisposable
         && View is var view
         && 1 + view.Followers.Count(f => f.IsVoter && f.MatchIndex >= _storage.BaseIndex && SilenceOf(f.Id) < _absentAfter)
             < Quorum.Size(view.Membership.Voters.Count());
-
-    /// <summary>
-    /// At the leader, the index of its first entry in the term, and the time since a majority, including this node, last responded; null at
-    /// other nodes.
-    /// </summary>
-    public (LogIndex TermStart, TimeSpan Silence)? MajorityContact
-    {
-        get
-        {
-            if (Leadership is not { IsLeader: true, TermStart: var termStart })
-            {
-                return null;
-            }
-
-            TimeSpan[] silences = [TimeSpan.Zero, .. View.Followers.Where(f => f.IsVoter).Select(f => _pulse.TimeSilent(f.Id)).Order()];
-            return (termStart, silences[Quorum.Size(silences.Length) - 1]);
-        }
-    }
 
     /// <summary>
     /// Whether the disk is fast and idle, so that a peer's thread may wait for it. Otherwise that thread must read the next entries, so
@@ -478,13 +459,6 @@ internal sealed class RaftLoop : IDisposable
                 }
 
                 _core.Step(message);
-
-                // Until a new leader has committed an entry, its commit index may be lower than that of the previous leader.
-                if (message is AppendEntries { LeaderCommit: var reported } && message.Term == _core.Term && _core.CommitTerm == _core.Term)
-                {
-                    _events.CommitIndexReceived(reported);
-                }
-
                 if (_core.Conflict is { } conflict)
                 {
                     _events.ConflictFound(conflict);

@@ -3,47 +3,48 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Reads;
 
 /// <summary>
-/// Measures how old this node's data can be: the time since the leader reported a commit index that this node has applied by now. A leader
-/// reports every 50 ms. The time that a report was in transit is not included. Thread safe.
+/// Measures how old this node's data can be: the time since it asked a majority for an index that it has applied by now. That index
+/// includes every write that was acknowledged before the question. A heartbeat proves nothing of the kind: it may have waited in a socket
+/// for a minute, or come from a leader that does not know of its successor. Thread safe.
 /// </summary>
-internal sealed class StalenessTracker(ReplicaPosition position, TimeProvider time)
+/// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
+internal sealed class StalenessTracker(ReplicaPosition position, Func<CancellationToken, Task<LogIndex>> readIndex, TimeProvider time)
 {
-    private const int ReportsMax = 1000;
+    private const int ConfirmationsMax = 1000;
     private static readonly TimeSpan _resolution = TimeSpan.FromMilliseconds(10);
 
     private readonly Lock _lock = new();
 
-    // Reports with entries that were not applied yet, the oldest first.
-    private readonly Queue<(LogIndex Committed, long At)> _reports = new();
-    private long _lastAt;
+    // The confirmed indexes that were not applied yet, the oldest first.
+    private readonly Queue<(LogIndex Index, long AskedAt)> _confirmations = new();
+    private long _lastAskedAt;
     private long? _currentAt;
 
-    /// <summary>The leader reported its commit index. Some of many reports are ignored, which makes the result slightly higher.</summary>
-    public void Receive(LogIndex committed)
+    /// <summary>
+    /// Returns the index for a strong read, and takes note of it. Some of many are ignored, which makes the staleness slightly higher.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken)
     {
+        var askedAt = time.GetTimestamp();
+        var index = await readIndex(cancellationToken);
         lock (_lock)
         {
             RemoveApplied();
-            var now = time.GetTimestamp();
-            if (_reports.Count == 0 || (_reports.Count < ReportsMax && time.GetElapsedTime(_lastAt, now) >= _resolution))
+            var isDue = _confirmations.Count < ConfirmationsMax && time.GetElapsedTime(_lastAskedAt, askedAt) >= _resolution;
+            if (isDue || _confirmations.Count == 0)
             {
-                _reports.Enqueue((committed, now));
-                _lastAt = now;
+                _confirmations.Enqueue((index, askedAt));
+                _lastAskedAt = askedAt;
             }
         }
+
+        return index;
     }
 
     /// <summary>How old this node's data can be; null if it has never been up to date since its start.</summary>
-    /// <param name="leading">At the leader, the index of its first entry in the term, and the time since a majority responded: another node
-    /// may lead since then. Otherwise null.</param>
-    public TimeSpan? Measure((LogIndex TermStart, TimeSpan Silence)? leading)
+    public TimeSpan? Measure()
     {
-        // A new leader may still have to apply entries of the previous one.
-        if (leading is { } contact && position.Applied >= contact.TermStart)
-        {
-            return contact.Silence;
-        }
-
         lock (_lock)
         {
             RemoveApplied();
@@ -53,10 +54,10 @@ internal sealed class StalenessTracker(ReplicaPosition position, TimeProvider ti
 
     private void RemoveApplied()
     {
-        while (_reports.TryPeek(out var report) && report.Committed <= position.Applied)
+        while (_confirmations.TryPeek(out var oldest) && oldest.Index <= position.Applied)
         {
-            _currentAt = report.At;
-            _reports.Dequeue();
+            _currentAt = Math.Max(oldest.AskedAt, _currentAt ?? long.MinValue);
+            _confirmations.Dequeue();
         }
     }
 }

@@ -23,7 +23,7 @@ internal sealed class NodeMonitor(
             AppliedIndex = replica.Position.Applied,
             FirstLogIndex = replica.Log.BaseIndex.Next,
             LastLogIndex = replica.Log.LastIndex,
-            Staleness = replica.Staleness.Measure(replica.Raft.MajorityContact),
+            Staleness = replica.Staleness.Measure(),
             SnapshotProgress = replica.Receiver.Progress is { } snapshot ? (snapshot.Arrived, snapshot.Total) : null,
             IsMember = replica.Availability.IsMember,
             IsReady = readiness.IsReady,

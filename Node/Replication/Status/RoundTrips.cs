@@ -8,7 +8,8 @@ namespace DistDb.Node.Replication.Status;
 /// has that entry. Heartbeats cannot show this. They also arrive if this node's messages do not, and on a slow link, they are as old as
 /// the entries before them. Thread safe, except for <see cref="Sweep"/>.
 /// </summary>
-internal sealed class RoundTrips(RaftLoop raft, TimeProvider time)
+/// <param name="readIndex">Returns an index that a majority has confirmed, and renews this node's staleness with it.</param>
+internal sealed class RoundTrips(RaftLoop raft, Func<CancellationToken, Task<LogIndex>> readIndex, TimeProvider time)
 {
     /// <summary>Several elections, and less than the time limit of a request.</summary>
     public const long DurationMaxMs = 3000;
@@ -32,7 +33,7 @@ internal sealed class RoundTrips(RaftLoop raft, TimeProvider time)
         else if (_trip is not { } last || (HasEnded(last) && AgeMs(last) >= IntervalMs))
         {
             var cancellation = new CancellationTokenSource();
-            _trip = new(raft.ReadIndexAsync(cancellation.Token), cancellation, time.GetTickMs(), FollowsSuccess: AreInTime);
+            _trip = new(readIndex(cancellation.Token), cancellation, time.GetTickMs(), FollowsSuccess: AreInTime);
         }
     }
 

@@ -7,7 +7,7 @@ public sealed class FollowerPulseTests
     [Fact]
     public void Silence_counts_from_the_last_response_in_the_current_term()
     {
-        var pulse = new FollowerPulse(TimeProvider.System);
+        var pulse = new FollowerPulse();
         pulse.Begin();
         pulse.Tick(5);
         pulse.TicksSilent(new(1)).Should().Be(5, "it has never responded");
