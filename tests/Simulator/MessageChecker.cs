@@ -8,13 +8,19 @@ namespace DistDb.Tests.Simulator;
 /// </summary>
 /// <param name="loop">Has the time.</param>
 /// <param name="syncedOf">Returns what a power failure would leave of a node's log; null if the node is starting or stopping.</param>
-internal sealed class MessageChecker(EventLoop loop, Func<NodeId, (LogIndex Last, HardState HardState)?> syncedOf)
+/// <param name="logOf">Returns a node's log; null in the same cases.</param>
+internal sealed class MessageChecker(
+    EventLoop loop,
+    Func<NodeId, (LogIndex Last, HardState HardState)?> syncedOf,
+    Func<NodeId, ILogStore?> logOf
+)
 {
     private readonly Dictionary<Term, NodeId> _leaders = [];
     private readonly Dictionary<(ulong LogId, Term Term), NodeId> _votes = [];
     private readonly Dictionary<(ulong LogId, Term Term), LogIndex> _confirmed = [];
     private readonly HashSet<(Term Term, LogIndex BaseIndex)> _offered = [];
 
+    private readonly Dictionary<(NodeId Candidate, Term Term), (Term, LogIndex)> _candidates = [];
     private readonly Dictionary<NodeId, TimeSpan> _answeredAt = [];
 
     // The last entry that the leader of each term had on disk while it led.
@@ -66,6 +72,14 @@ internal sealed class MessageChecker(EventLoop loop, Func<NodeId, (LogIndex Last
             case RequestVoteResponse { Granted: true }
                 when synced?.HardState is { } vote && vote.Term == message.Term && vote != new HardState(message.Term, message.To):
                 return $"Node {message.From} votes in term {message.Term} before it has that on disk.";
+            case RequestVote request:
+                _candidates[(request.From, request.Term)] = (request.LastLogTerm, request.LastLogIndex);
+                return null;
+            case RequestVoteResponse { Granted: true }
+                when logOf(message.From) is { LastIndex: var last } entries
+                    && entries.TermAt(last) < message.Term
+                    && (entries.TermAt(last), last).CompareTo(_candidates[(message.To, message.Term)]) > 0:
+                return $"Node {message.From} votes in term {message.Term} for a node with an older log (Raft §5.4.1).";
             case AppendEntries when !_leaders.TryAdd(message.Term, message.From) && _leaders[message.Term] != message.From:
                 return $"Nodes {_leaders[message.Term]} and {message.From} both lead term {message.Term}.";
             case RequestVoteResponse { Granted: true, LogId: var log } when !_votes.TryAdd((log, message.Term), message.To):

@@ -3,7 +3,9 @@ using System.Runtime.InteropServices;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Simulator;
 
@@ -23,6 +25,7 @@ internal sealed class Nemesis
     public Nemesis(RandomCluster cluster)
     {
         _cluster = cluster;
+        cluster.Network.Sending += RepeatSometimes;
         (string, Func<SimulatedMachine, Task>)[] all =
         [
             ("kill", Do(machine => machine.Kill())),
@@ -82,6 +85,39 @@ internal sealed class Nemesis
         }
 
         return cause(victim);
+    }
+
+    /// <summary>Ends the term of a leader in one of several ways, and heals its machine soon after another one leads.</summary>
+    public async Task DeposeAsync(SimulatedMachine leader)
+    {
+        var (node, network) = (leader.Node!, _cluster.Network);
+        var (term, others) = (node.Monitor.View.Term, Random.Shuffled(_cluster.Members.Except([leader]).Select(other => other.Id)));
+
+        // One node often learns only later what has become of its writes.
+        network.Stalled.UnionWith(others.Take(Random.Next(2)).Select(other => (leader.Id, other)));
+        await _cluster.RushAsync();
+        var (name, cause) = Random.Pick<(string, Action)>(
+            ("transfer of the leadership", () => _ = node.Replica.Raft.TransferLeadershipAsync()),
+            ("kill", () => leader.Kill()),
+            ("power failure of all", () => _cluster.Members.ToList().ForEach(machine => machine.Kill(losesPower: true))),
+            ("frozen process", () => Freeze(leader)),
+            ("stall of outgoing messages", () => network.Stalled.UnionWith(others.Select(other => (leader.Id, other)))),
+            ("stall of incoming messages", () => network.Stalled.UnionWith(others.Select(other => (other, leader.Id))))
+        );
+        Report(name, leader);
+        cause();
+        await _cluster.RushAsync();
+        var end = _cluster.Loop.Now + TimeSpan.FromSeconds(1.5);
+        while (_cluster.Loop.Now < end && _cluster.Running.Any() && !_cluster.Running.Any(IsSuccessor))
+        {
+            await _cluster.PauseAsync(0.004);
+        }
+
+        await _cluster.RushAsync();
+        network.Stalled.Clear();
+        await HealAsync(_cluster.Members);
+
+        bool IsSuccessor(ClusterNode other) => other.Replica.Raft.Leadership is { IsLeader: true } now && now.Term > term;
     }
 
     /// <summary>Makes a machine useless to the others in one of several ways, until it is healed.</summary>
@@ -198,6 +234,21 @@ internal sealed class Nemesis
         {
             _cluster.HasBugs = true;
             throw new InjectedBugException();
+        }
+    }
+
+    /// <summary>Delivers a late copy of a forwarded write or its answer, which nodes repeat only if a message takes long.</summary>
+    private void RepeatSometimes(Letter letter)
+    {
+        if (letter.Message is ForwardedWrite or WriteRefused or WriteDuplicate or TransactionReply && Random.Next(5) == 0)
+        {
+            _cluster.Loop.Schedule(_cluster.Loop.Draw(TimeSpan.FromMilliseconds(Random.Pick(5, 50, 1000))), () =>
+            {
+                if (_cluster.Network.IsOpen(letter.From, letter.To) && _cluster.Machines[letter.From].Node is not null)
+                {
+                    _cluster.Network.Inject(letter);
+                }
+            });
         }
     }
 

@@ -24,10 +24,12 @@ internal sealed class PromiseChecker
     /// <summary>A node notices that it has no leader within this time.</summary>
     private static readonly TimeSpan _leaderlessMin = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>The time between the arrival of a message and its handling, unless the disk is slow.</summary>
-    private static readonly TimeSpan _inboxAgeMax = TimeSpan.FromMilliseconds(100);
+    /// <summary>A node's clock is at most this much slower than the true one.</summary>
+    private const double ClockErrorMax = 1.12;
 
     private readonly RandomCluster _cluster;
+    private readonly MessageChecker _messages;
+    private readonly LogChecker _log;
     private readonly List<MachineWatch> _watches = [];
     private readonly Dictionary<string, SortedSet<long>> _written = RandomCluster.Databases.ToDictionary(
         name => name,
@@ -45,12 +47,10 @@ internal sealed class PromiseChecker
     public PromiseChecker(RandomCluster cluster)
     {
         _cluster = cluster;
-        Messages = new(cluster.Loop, node => _watches[node.Value].SyncedLog);
+        _log = new(cluster);
+        _messages = new(cluster.Loop, node => _watches[node.Value].SyncedLog, node => cluster.Machines[node.Value].Node?.Replica.Log);
         _ = cluster.Time.CreateTimer(_ => Look(), null, _interval, _interval);
     }
-
-    /// <summary>Checks the promises between nodes.</summary>
-    public MessageChecker Messages { get; }
 
     /// <summary>The machines that have lost files since the cluster was last healthy. They are the minority that may fail.</summary>
     public HashSet<int> Harmed { get; } = [];
@@ -76,22 +76,39 @@ internal sealed class PromiseChecker
     public Start Begin(SimulatedProcess process, string database) =>
         new(process, database, _cluster.Loop.Now, CheckCommits(), MajorityMin, _seen.GetValueOrDefault((process, database)));
 
+    /// <summary>Checks the promises between nodes.</summary>
+    public void CheckMessage(Letter letter)
+    {
+        _log.Check(letter);
+        if (letter.Raft is { } message && _messages.Check(message) is { } finding)
+        {
+            _cluster.Fail(finding);
+        }
+    }
+
     /// <summary>An acknowledged write is on the disks of a majority, and an error about the data was confirmed by one.</summary>
     public void CheckWrite(Start start, WriteCommand write, WriteResult? result)
     {
         if (result is WriteResult.Done { Index: var index } done)
         {
             Require(IsCommitted(start.Process, index), $"Node {start.Process.Id} has acknowledged entry {index}, which is not committed.");
-            if (write.Operation is null && !done.IsDuplicate && _written.TryGetValue(write.Database, out var indexes))
+            if (write.Operation is null && _written.TryGetValue(write.Database, out var indexes))
             {
-                Require(index > start.Committed, $"A write has got entry {index}, which was committed before it was sent.");
+                Require(
+                    done.IsDuplicate || index > start.Committed,
+                    $"A write has got entry {index}, which was committed before it was sent."
+                );
+                Require(
+                    !start.Process.IsRunning || start.Process.Node!.Position.AcknowledgedOf(write.Database) >= index,
+                    $"Node {start.Process.Id} has acknowledged entry {index}, but its reads would not wait for that."
+                );
                 indexes.Add(index.Value);
                 See(start, index);
             }
         }
-        else if (result is WriteResult.NotDone { Failure.Code: FailureCode.Constraint })
+        else if (result is WriteResult.NotDone { Failure.Code: FailureCode.Constraint or FailureCode.UnexpectedRows })
         {
-            RequireMajoritySince(start, "a violated constraint");
+            RequireMajoritySince(start, "an error about the data");
         }
     }
 
@@ -100,6 +117,13 @@ internal sealed class PromiseChecker
         Require(
             !machine.Disk.HasUnsyncedBytes(machine.Folder.OutboxPath + "-wal"),
             $"Node {machine.Id} has acknowledged an offline write that is not on its disk."
+        );
+
+    /// <summary>A node that starts alone after a power failure has each offline write that it has reported as committed.</summary>
+    public void CheckOfflineCommit(SimulatedProcess process, LogIndex index) =>
+        Require(
+            !process.IsRunning || process.Node!.Replica.Log.CommitIndex >= index,
+            $"Node {process.Id} has acknowledged the offline write of entry {index} before it has stored that commit index."
         );
 
     /// <summary>The change feed shows only committed entries.</summary>
@@ -114,7 +138,7 @@ internal sealed class PromiseChecker
         Require(index >= consistency.MinIndex, $"{what}.");
 
         // The index of a database may stay behind entries of others.
-        var known = LogIndex.Max(start.Seen, consistency.IsStrong ? start.Committed : LogIndex.Zero);
+        var known = LogIndex.Max(start.Seen, consistency.IsStrong ? start.Committed : FindOlder(start, consistency.StalenessMax));
         if (_written.TryGetValue(start.Database, out var indexes) && known > index)
         {
             var missed = indexes.GetViewBetween(index.Value + 1, known.Value);
@@ -125,14 +149,6 @@ internal sealed class PromiseChecker
         if (consistency.IsStrong)
         {
             RequireMajoritySince(start, "a strong read");
-        }
-        else if (consistency.StalenessMax is { } staleness)
-        {
-            var heardAt = _cluster.Network.FindLastDelivery(start.Process.Id);
-            Require(
-                MajorityMin == 1 || start.At - heardAt <= staleness + _inboxAgeMax,
-                $"{what}, but has heard of no other node since {heardAt}."
-            );
         }
     }
 
@@ -156,12 +172,16 @@ internal sealed class PromiseChecker
     /// <summary>A node that is stopping may still commit, which is not watched.</summary>
     private bool IsCommitted(SimulatedProcess process, LogIndex index) => index <= CheckCommits() || !process.IsRunning;
 
+    /// <summary>An entry that was committed longer before a request than its limit; zero without one.</summary>
+    private LogIndex FindOlder(Start start, TimeSpan? stalenessMax) =>
+        stalenessMax is { } max ? _history.LastOrDefault(look => look.At < start.At - (max * ClockErrorMax)).Committed : LogIndex.Zero;
+
     private void See(Start start, LogIndex index) =>
         _seen[(start.Process, start.Database)] = LogIndex.Max(index, _seen.GetValueOrDefault((start.Process, start.Database)));
 
     private void RequireMajoritySince(Start start, string what) =>
         Require(
-            1 + Messages.CountAnswersSince(start.At) >= Math.Min(start.MajorityMin, MajorityMin),
+            1 + _messages.CountAnswersSince(start.At) >= Math.Min(start.MajorityMin, MajorityMin),
             $"Node {start.Process.Id} has answered with {what}, but no majority has spoken since the request."
         );
 
@@ -169,7 +189,7 @@ internal sealed class PromiseChecker
     {
         if (!isKept)
         {
-            _cluster.Loop.Fail(new FindingException(finding));
+            _cluster.Fail(finding);
         }
     }
 
@@ -185,6 +205,7 @@ internal sealed class PromiseChecker
         CheckDurability();
         foreach (var node in _cluster.Running.Where(node => !_cluster.Machines[node.Id.Value].Clock.IsFrozen))
         {
+            _log.Compare(node);
             CheckTruncation(node);
             CheckInstalled(node);
             CheckReadiness(node);
@@ -196,9 +217,10 @@ internal sealed class PromiseChecker
     {
         foreach (var node in _cluster.Running.Where(node => node.Replica.Raft.CommitIndex > _committed))
         {
+            _log.Read(node, after: _committed);
             _committed = node.Replica.Raft.CommitIndex;
             Require(
-                MajorityMin == 1 || _committed <= Messages.FindStoredOn(MajorityMin),
+                MajorityMin == 1 || _committed <= _messages.FindStoredOn(MajorityMin),
                 $"Node {node.Id} takes entry {_committed} for committed, which no majority has on disk."
             );
         }

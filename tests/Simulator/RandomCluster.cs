@@ -31,12 +31,13 @@ internal sealed class RandomCluster : SimulatedCluster
     ];
 
     private readonly SortedDictionary<int, ClusterSettings> _members = [];
+    private readonly List<EventLoop.Event> _resting = [];
     private long _lastNumber;
 
     public RandomCluster(SimulationSettings settings)
     {
         (Settings, Promises) = (settings, new(this));
-        Network.Checker = Promises.Messages;
+        Network.Sending += Promises.CheckMessage;
         Add(SettingsFor(settings.BeginsAlone ? 1 : settings.VoterCount));
         while (Machines.Count < settings.VoterCount)
         {
@@ -126,6 +127,33 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>Waits for a random time.</summary>
     public Task PauseAsync(double secondsMax) => Loop.DelayAsync(Loop.Draw(TimeSpan.FromSeconds(secondsMax)));
 
+    /// <summary>Lets a client wait for a random time, or until the next <see cref="RushAsync"/>.</summary>
+    public async Task RestAsync(double secondsMax)
+    {
+        var rest = new TaskCompletionSource();
+        var end = Loop.Schedule(Loop.Draw(TimeSpan.FromSeconds(secondsMax)), () => rest.TrySetResult());
+        _resting.Add(end);
+        await rest.Task;
+        _resting.Remove(end);
+    }
+
+    /// <summary>
+    /// Wakes most clients, and returns while their requests are under way. A request takes a hundredth of its client's pause, so a fault at
+    /// a random time would rarely hit one.
+    /// </summary>
+    public Task RushAsync()
+    {
+        foreach (var end in _resting.Where(_ => Random.Next(4) > 0))
+        {
+            Loop.Schedule(Loop.Draw(TimeSpan.FromMilliseconds(2)), end.Action!);
+        }
+
+        return PauseAsync(Random.Pick(0.003, 0.008, 0.03));
+    }
+
+    /// <summary>Ends the run at once, because a promise is broken.</summary>
+    public void Fail(string finding) => Loop.Fail(new FindingException(finding));
+
     /// <summary>Adds the machine of a node that will join the cluster.</summary>
     public SimulatedMachine AddJoining(bool isReadReplica) =>
         Add(
@@ -197,6 +225,22 @@ internal sealed class RandomCluster : SimulatedCluster
         var start = Promises.Begin(process, write.Database);
         var result = await process.RequestAsync(node => node.Writes.WriteAsync(write, RequestTimeout, null, default));
         Promises.CheckWrite(start, write, result);
+        return Judge(process, write, result, expected);
+    }
+
+    /// <summary>Like <see cref="WriteAsync"/>, with <c>"offline": true</c>.</summary>
+    public async Task<WriteResult?> WriteOfflineAsync(SimulatedProcess process, WriteCommand write, params FailureCode[] expected)
+    {
+        var result = await process.RequestAsync(node => node.Offline.Writer.WriteAsync(write, RequestTimeout, memory: null));
+        if (result is WriteResult.Tentative && !process.IsKilled)
+        {
+            Promises.CheckOfflineWrite(Machines[process.Id]);
+        }
+        else if (result is WriteResult.Done { Index: var index })
+        {
+            Promises.CheckOfflineCommit(process, index);
+        }
+
         return Judge(process, write, result, expected);
     }
 
@@ -280,11 +324,6 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <inheritdoc cref="Judge(SimulatedProcess, string, Failure?, FailureCode[])" path="/exception"/>
     public WriteResult? Judge(SimulatedProcess process, WriteCommand write, WriteResult? result, params FailureCode[] expected)
     {
-        if (result is WriteResult.Tentative && !process.IsKilled)
-        {
-            Promises.CheckOfflineWrite(Machines[process.Id]);
-        }
-
         var request = write.Operation?.ToString() ?? $"{write.Database}: {string.Join("; ", write.Statements.Select(s => s.Sql))}";
         Judge(process, request, (result as WriteResult.NotDone)?.Failure, expected);
         return result;

@@ -22,13 +22,15 @@ internal sealed class SimulatedNetwork
     private readonly List<Rule> _rules = [];
     private readonly List<Letter> _sent = [];
     private readonly List<Letter> _delivered = [];
-    private readonly Dictionary<int, TimeSpan> _deliveredAt = [];
 
     public SimulatedNetwork(EventLoop loop, Timeline timeline)
     {
         (_loop, _timeline) = (loop, timeline);
         _ = loop.Time.CreateTimer(_ => Reconnect(), null, _reconnectInterval, _reconnectInterval);
     }
+
+    /// <summary>Raised for each message that a node sends, even if it is lost.</summary>
+    public event Action<Letter>? Sending;
 
     /// <summary>All messages sent so far, including lost ones.</summary>
     public IReadOnlyList<Letter> Sent => [.. _sent];
@@ -42,14 +44,11 @@ internal sealed class SimulatedNetwork
     /// <summary>The longest time that a message takes from or to each node. The default is a millisecond.</summary>
     public Dictionary<int, TimeSpan> LatencyMax { get; } = [];
 
-    /// <summary>Checks each Raft message that a node sends; null for no checks.</summary>
-    public MessageChecker? Checker { get; set; }
+    /// <summary>The directions in which messages wait, as on a connection whose packets are being sent again.</summary>
+    public HashSet<(int From, int To)> Stalled { get; } = [];
 
     /// <summary>The transports of the running processes.</summary>
     public IReadOnlyDictionary<int, SimulatedTransport> Transports => _transports;
-
-    /// <summary>When a node has last got a message; zero if it never has.</summary>
-    public TimeSpan FindLastDelivery(int node) => _deliveredAt.GetValueOrDefault(node);
 
     /// <summary>Connects the new process of a node.</summary>
     public SimulatedTransport Connect(int node, SimulatedClock clock)
@@ -88,6 +87,7 @@ internal sealed class SimulatedNetwork
         _cutOff.Clear();
         _rules.Clear();
         Blocked.Clear();
+        Stalled.Clear();
         LatencyMax.Clear();
         Reconnect();
     }
@@ -123,11 +123,7 @@ internal sealed class SimulatedNetwork
     public void Send(Letter letter, SimulatedTransport? receiver)
     {
         _sent.Add(letter);
-        if (letter.Raft is { } message && Checker?.Check(message) is { } finding)
-        {
-            _loop.Fail(new FindingException(finding));
-        }
-
+        Sending?.Invoke(letter);
         if (receiver is null || Blocked.Contains((letter.From, letter.To)))
         {
             return;
@@ -174,7 +170,7 @@ internal sealed class SimulatedNetwork
         var (letter, bytes, receiver, arrival) = wire.InTransit.Peek();
         _loop.Schedule(arrival - _loop.Now > delayMin ? arrival - _loop.Now : delayMin, () =>
         {
-            if (_transports.GetValueOrDefault(letter.To) is { IsFrozen: true })
+            if (_transports.GetValueOrDefault(letter.To) is { IsFrozen: true } || Stalled.Contains((letter.From, letter.To)))
             {
                 ScheduleNext(wire, SimulatedClock.ThawCheckInterval);
                 return;
@@ -184,7 +180,6 @@ internal sealed class SimulatedNetwork
             {
                 running.Receive(letter.From, PeerMessageCodec.ReadAll(bytes.Span, new(letter.From), new(letter.To)).Single());
                 _delivered.Add(letter);
-                _deliveredAt[letter.To] = _loop.Now;
             }
 
             wire.InTransit.Dequeue();

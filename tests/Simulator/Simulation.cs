@@ -33,11 +33,14 @@ internal sealed class Simulation
     {
         (_cluster, _nemesis) = (cluster, new(cluster));
         _damage = new(cluster, _nemesis);
+
+        // The workloads with offline writes resolve all conflicts of their databases.
+        var databases = Random.Shuffled(RandomCluster.Databases);
         Workload[] all =
         [
             new ListWorkload(cluster),
             new BankWorkload(cluster),
-            new LedgerWorkload(cluster),
+            new LedgerWorkload(cluster, databases[0]),
             new BulkWorkload(cluster),
             new ReportWorkload(cluster),
             new DatabaseWorkload(cluster),
@@ -45,8 +48,10 @@ internal sealed class Simulation
             new TokenWorkload(cluster),
             new OperatorWorkload(cluster),
             new RetryWorkload(cluster),
+            new AtomicityWorkload(cluster),
+            new TicketWorkload(cluster, databases[1]),
         ];
-        _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(2, all.Length + 1))];
+        _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, all.Length + 1))];
     }
 
     private Random Random => _cluster.Random;
@@ -89,6 +94,7 @@ internal sealed class Simulation
         var clients = Task.WhenAll(_workloads.SelectMany(workload => workload.Start(stop.Token)).Select(_cluster.FailFastAsync));
         for (var count = Random.Next(1, 4); count > 0; count--)
         {
+            await (Random.Next(2) == 0 ? Random.Pick(ChangeLeadersAsync, ChangeLeadersAsync, WorkOfflineAsync)() : Task.CompletedTask);
             await Random.Pick(
                 FaultsAsync,
                 FaultsAsync,
@@ -162,6 +168,58 @@ internal sealed class Simulation
         }
 
         await RequireProgressAsync(excluded: loser);
+    }
+
+    /// <summary>Leaders change in quick succession, each in the middle of the clients' requests.</summary>
+    private async Task ChangeLeadersAsync()
+    {
+        Announce("A round of short terms begins.");
+        for (var count = Random.Next(1, 6); count > 0; count--)
+        {
+            await _cluster.PauseAsync(Random.Pick(0.01, 0.3));
+            SimulatedMachine? leader = null;
+            await _cluster.UntilAsync(() => (leader = Leader) is not null, "there is a leader");
+            await _nemesis.DeposeAsync(leader!);
+        }
+
+        await RecoverAsync();
+    }
+
+    /// <summary>All nodes lose each other and fill their outboxes. While they submit them, some lose their power or their answers.</summary>
+    private async Task WorkOfflineAsync()
+    {
+        Announce("A round without a majority begins.");
+        var (members, network) = (_cluster.Members, _cluster.Network);
+        await _cluster.RushAsync();
+        members.ToList().ForEach(machine => _nemesis.Block(machine, members, isOutgoing: true, isIncoming: true));
+        await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(1.5));
+        for (var count = 0; count < 8; count++)
+        {
+            await _cluster.PauseAsync(0.3);
+            await _cluster.RushAsync();
+        }
+
+        HashSet<int> submitting = [];
+        network.Sending += Interrupt;
+        await _nemesis.HealAsync(members);
+        await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(1));
+        network.Sending -= Interrupt;
+        await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(Random.Pick(0.1, 3)));
+        await RecoverAsync();
+
+        void Interrupt(Letter letter)
+        {
+            if (letter.Message is ForwardedWrite { Command.Offline.TimeMs: not null } && submitting.Add(letter.From))
+            {
+                var machine = _cluster.Machines[letter.From];
+                var fault = Random.Pick<Action>(
+                    () => machine.Kill(losesPower: true),
+                    () => _nemesis.Block(machine, members, isOutgoing: false, isIncoming: true),
+                    () => _ = _cluster.RushAsync()
+                );
+                _cluster.Loop.Schedule(_cluster.Loop.Draw(TimeSpan.FromMilliseconds(5)), fault);
+            }
+        }
     }
 
     /// <summary>A node misses many writes. When it returns, the cluster needs it, because the others have faults in turn.</summary>
@@ -278,6 +336,7 @@ internal sealed class Simulation
         var deaf = Random.Pick([.. _cluster.Members.Except([leader])]);
         _nemesis.Block(deaf, _cluster.Members, isOutgoing: false, isIncoming: true);
         var writes = _cluster.FailFastAsync(_probe.InsertPatientlyAsync(deaf.Process!));
+        await _cluster.RushAsync();
         await _cluster.PauseAsync(0.1);
         var missed = leader.Node!.Monitor.View.LastLogIndex;
         for (var count = Random.Pick(0, 20, 20); count > 0 && leader.Node.Monitor.View.FirstLogIndex <= missed; count--)
@@ -287,6 +346,7 @@ internal sealed class Simulation
 
         leader.Kill();
         await _nemesis.HealAsync([.. _cluster.Members.Except([deaf])]);
+        await _cluster.PauseAsync(Random.Pick(0, 2));
         await WithinAsync(WriteAllAsync(machine => machine != deaf), "the others have written each database", _recoveryMax);
         if (Random.Next(3) == 0)
         {
@@ -583,6 +643,7 @@ internal sealed class Simulation
         for (var count = Random.Next(1, 10); count > 0; count--)
         {
             await _cluster.PauseAsync(pauseFactor * Random.Pick(0.05, 0.5, 2));
+            await _cluster.RushAsync();
             await _nemesis.StepAsync();
             _cluster.ThrowIfAnyNodeFailed();
         }

@@ -1,3 +1,4 @@
+using DistDb.Node.Api.Hrana;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
@@ -50,4 +51,18 @@ internal static class ClusterNodeExtensions
         LogIndex minIndex,
         CancellationToken cancellationToken
     ) => node.Reads.QueryAsync(database, statement, new(isStrong, minIndex), new(node.Timeouts.Default), cancellationToken);
+
+    /// <summary>What the node's container gives to libSQL's streams.</summary>
+    public static HranaBackend CreateHranaBackend(this ClusterNode node) =>
+        new(
+            node.Topology,
+            node.Timeouts,
+            node.Position,
+            node.Authority,
+            node.Barrier,
+            node.Reads,
+            node.Recorder,
+            node.Writes,
+            node.Transactions
+        );
 }

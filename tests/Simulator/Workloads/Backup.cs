@@ -20,6 +20,7 @@ internal sealed record Backup(string Database, long Index, string FilePath)
     {
         Backup? backup = null;
         var process = await cluster.DrawProcessAsync();
+        var start = cluster.Promises.Begin(process, database);
         var result = await TransferAsync(cluster, process, async (node, folder) =>
         {
             var (made, failure) = await node.Backups.BackUpAsync(cluster.Random.Pick(database, null), isStrong: true, folder, default);
@@ -35,7 +36,13 @@ internal sealed record Backup(string Database, long Index, string FilePath)
             return new WriteResult.Done(default, []);
         });
         cluster.Judge(process, $"back up {database}", (result as WriteResult.NotDone)?.Failure);
-        return result is WriteResult.Done ? backup : null;
+        if (result is not WriteResult.Done)
+        {
+            return null;
+        }
+
+        cluster.Promises.CheckRead(start, new(IsStrong: true), new(backup!.Index));
+        return backup;
     }
 
     /// <summary>Replaces or creates the database, at a node that takes itself for the master.</summary>

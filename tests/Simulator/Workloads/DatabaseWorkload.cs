@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
 
@@ -35,8 +36,7 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
             && await Cluster.WriteAsync(await Cluster.DrawProcessAsync(), update) is WriteResult.Done
             && await ShowsAsync(second)
             && (Random.Next(2) == 0 || await TryCopyAsync(second))
-            && (!isDropped || await TryDropAsync())
-            && await TryRestoreAsync(backup)
+            && await (isDropped ? TryRecreateAsync(backup) : TryRestoreAsync(backup))
             && (isDropped || await TryRepeatAsync(update))
             && await ShowsAsync(first)
             && await (Random.Next(2) == 0 ? TryDropAsync() : TryMoveAwayAsync());
@@ -95,6 +95,16 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
             $"{name} has {string.Join(", ", rows.Select(row => row[0]))}, not {number}."
         );
         return true;
+    }
+
+    /// <summary>Drops and restores the database. Neither a transaction nor a late write for the old one may reach the new one.</summary>
+    private async Task<bool> TryRecreateAsync(Backup backup)
+    {
+        const string Spoil = "UPDATE content SET number = -1";
+        TransactionOptions options = new() { Database = Name, Client = ClientAddress.Application };
+        var process = await Cluster.DrawProcessAsync();
+        return await OutliveAsync(process, options, Spoil, async () => await TryDropAsync() && await TryRestoreAsync(backup))
+            && await SendAsync(RandomCluster.Write(Name, Spoil) with { AsOf = backup.Index }, FailureCode.NoSuchDatabase) is not null;
     }
 
     private async Task<bool> TryDropAsync()

@@ -1,9 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Changes;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Offline;
-using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
 
@@ -24,17 +21,13 @@ internal sealed class LedgerWorkload : Workload
     // For each node, the offline writes that it has acknowledged.
     private readonly Dictionary<int, List<long>> _offline = [];
 
-    // What the feed has delivered. A new part begins after changes were gone.
-    private readonly List<List<long>> _feed =
-    [
-        [],
-    ];
-    private ChangePosition? _position;
+    private readonly FeedWorkload _feed;
 
-    public LedgerWorkload(RandomCluster cluster)
+    public LedgerWorkload(RandomCluster cluster, string database)
         : base(cluster)
     {
-        _database = Random.Pick(RandomCluster.Databases);
+        _database = database;
+        _feed = new(cluster, _database, "ledger");
         cluster.OutboxLost += node =>
         {
             _offline.Remove(node, out var numbers);
@@ -56,7 +49,7 @@ internal sealed class LedgerWorkload : Workload
             RepeatAsync(QueueAsync, 1, stop),
             RepeatAsync(WriteOfflineAsync, 0.3, stop),
             RepeatAsync(() => ResolveConflictsAsync(_database, Retries), 2, stop),
-            RepeatAsync(FollowAsync, 0.5, stop),
+            .. _feed.Start(stop),
         ];
 
     public override async Task CheckAsync()
@@ -78,21 +71,7 @@ internal sealed class LedgerWorkload : Workload
             );
         }
 
-        // One read returns a limited number of changes.
-        while (!await FollowAsync(until: found.Index.Value))
-        {
-            await Cluster.PauseAsync(0.1);
-        }
-
-        foreach (var part in _feed.Where(part => part.Count > 0))
-        {
-            var first = part == _feed[0] ? 0 : rows.IndexOf(part[0]);
-            var expected = part == _feed[^1] ? rows.Skip(first) : rows.Skip(first).Take(part.Count);
-            Require(
-                part.SequenceEqual(expected),
-                $"The feed has delivered {string.Join(", ", part)} instead of {string.Join(", ", expected)}."
-            );
-        }
+        await _feed.CheckAsync(rows, found.Index.Value);
     }
 
     private (long Number, WriteCommand Write) Draw()
@@ -151,11 +130,10 @@ internal sealed class LedgerWorkload : Workload
         write = takesName ? RandomCluster.Write(_database, $"INSERT INTO names VALUES ({(int)Cluster.Loop.Now.TotalSeconds / 3})") : write;
         write = write with { IdempotencyKey = Random.Next(2) == 0 ? $"offline-{number}" : null };
         var isSetUp = Cluster.Machines[process.Id].Node is { } known && known.Monitor.View.AppliedIndex >= Cluster.SetUpAt;
-        var result = await process.RequestAsync(node => node.Offline.Writer.WriteAsync(write, Cluster.RequestTimeout, memory: null));
 
         // A node that is still catching up may lack the database or its tables.
         FailureCode[] expected = isSetUp ? [] : [FailureCode.NoSuchDatabase, FailureCode.SqlError];
-        Cluster.Judge(process, write, result, takesName ? [.. expected, FailureCode.Constraint] : expected);
+        var result = await Cluster.WriteOfflineAsync(process, write, takesName ? [.. expected, FailureCode.Constraint] : expected);
         if (takesName)
         {
             return;
@@ -168,6 +146,11 @@ internal sealed class LedgerWorkload : Workload
             Cluster.Count("offline write");
             acknowledged.Add(number);
             await ReadTentativelyAsync(process, number);
+        }
+        else if (result is WriteResult.Done && !Cluster.Settings.Replication.Offline.ContinuesAfterConflict)
+        {
+            // It must not have passed the outbox.
+            _sequences.Add([.. acknowledged.TakeLast(1), number]);
         }
     }
 
@@ -184,15 +167,8 @@ internal sealed class LedgerWorkload : Workload
     /// <summary>Checks that an offline write has a reason to be a conflict, and decides whether the operator retries it.</summary>
     private bool Retries(OfflineWrite write)
     {
-        if (write.Conflict!.Failure.Code == FailureCode.Cancelled || write.Conflict.Failure.Detail == InternalErrors.Failure.Detail)
+        if (IsAccidental(write))
         {
-            // An operator has cancelled its submission, or that has hit an injected bug, whose code the outbox does not store.
-            return true;
-        }
-
-        if (write.Conflict.Failure.SqliteCode == SQLitePCL.raw.SQLITE_CORRUPT && Cluster.HasDamagedFiles)
-        {
-            // The leader has kept its damaged file, because no majority had a better one yet. The error advises a retry.
             return true;
         }
 
@@ -207,39 +183,5 @@ internal sealed class LedgerWorkload : Workload
 
         Cluster.Count("offline conflict");
         return Random.Next(3) == 0;
-    }
-
-    private Task FollowAsync() => FollowAsync(until: 0);
-
-    /// <summary>Reads the next changes from a random node.</summary>
-    /// <returns>Whether the node has none left up to an entry.</returns>
-    private async Task<bool> FollowAsync(long until)
-    {
-        var position = _position ??= new(Cluster.SetUpAt.Value);
-        var process = await Cluster.DrawProcessAsync();
-        var result = await process.RequestAsync(async node =>
-            await node.Changes.FindBeyondLogAsync(position, default) is { } beyond ? throw new FindingException(beyond.Failure.Detail)
-            : node.Monitor.View.AppliedIndex.Value < Math.Max(until, position.Index)
-                ? new ChangesResult.NotDone(new(FailureCode.NotReady, ""))
-            : await node.Changes.ReadChangesAsync(_database, position, default)
-        );
-        if (result is ChangesResult.Gone { Oldest: var oldest })
-        {
-            var hasRoom = Cluster.Settings is { Replication.Writes.ChangesBytesMax: > 1 << 20, DiskBytes: null };
-            Require(!hasRoom, $"The changes before entry {oldest} are gone, although the feed has room for all.");
-            _position = new(oldest);
-            _feed.Add([]);
-        }
-
-        foreach (var piece in (result as ChangesResult.Read)?.Pieces ?? [])
-        {
-            Cluster.Count("changes followed");
-            Cluster.Promises.CheckChange(process, new(piece.Position.Index));
-            _position = piece.Position;
-            _feed[^1]
-                .AddRange(piece.Read().Where(change => change.Table == "ledger").Select(change => change.Values!.Single().Value.Integer));
-        }
-
-        return result is ChangesResult.Read { Pieces.Count: 0 };
     }
 }

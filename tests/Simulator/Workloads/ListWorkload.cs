@@ -19,15 +19,6 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
 
     private static readonly long[] _keys = [1, 2, 3, 4];
 
-    // A node that starts with an empty folder does not know the database at first.
-    private static readonly FailureCode[] _transactionErrors =
-    [
-        FailureCode.Busy,
-        FailureCode.TransactionLost,
-        FailureCode.TransactionTimeout,
-        FailureCode.NoSuchDatabase,
-    ];
-
     private readonly string _database = cluster.Random.Pick(RandomCluster.Databases);
     private readonly List<Operation<ListTransaction>> _history = [];
 
@@ -102,7 +93,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
             process,
             $"{mode} transaction: {string.Join(", ", steps)}",
             (result as WriteResult.NotDone)?.Failure,
-            _transactionErrors
+            TransactionErrors
         );
         Cluster.Count($"transaction: {mode}, {OutcomeOf(result)}");
 

@@ -1,6 +1,9 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
 
@@ -12,6 +15,12 @@ namespace DistDb.Tests.Simulator.Workloads;
 /// </summary>
 internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
 {
+    private const string Read = "SELECT n FROM probe";
+
+    /// <summary>Takes about a millisecond, in which an entry may be applied.</summary>
+    private const string SlowRead =
+        "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 400) SELECT n, (SELECT count(*) FROM c) FROM probe";
+
     // The highest counter that a write has returned, or a process has shown. The index of a read could be right, and its data wrong.
     private readonly Dictionary<string, long> _acknowledged = [];
     private readonly Dictionary<(SimulatedProcess, string Database), long> _shown = [];
@@ -87,20 +96,53 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
     {
         var isCurrent = consistency.IsStrong || consistency.MinIndex > Cluster.SetUpAt;
         var least = Math.Max(_shown.GetValueOrDefault((process, database)), isCurrent ? _acknowledged.GetValueOrDefault(database) : 0);
-        if (process.IsRunning && await Cluster.QueryAsync(process, database, "SELECT n FROM probe", consistency) is { } found)
+        var isPlain = consistency.StalenessMax is not null || Random.Next(3) > 0;
+        if (
+            process.IsRunning
+            && await (
+                isPlain
+                    ? Cluster.QueryAsync(process, database, Random.Pick(Read, Read, SlowRead), consistency)
+                    : ReadInTransactionAsync(process, database, consistency)
+            )
+                is { } found
+        )
         {
             var counter = found.Rows.Rows[0][0].Integer;
             Require(counter >= least, $"A read of {database} on node {process.Id} with {consistency} shows {counter} after {least}.");
-            _reads.Add((database, found.Index, counter));
+
+            // The index of a transaction is that of its end.
+            _reads.Add((database, isPlain ? found.Index : LogIndex.Zero, counter));
             _shown[(process, database)] = Math.Max(counter, _shown.GetValueOrDefault((process, database)));
         }
+    }
+
+    private async Task<QueryResult.Done?> ReadInTransactionAsync(SimulatedProcess process, string database, ReadConsistency consistency)
+    {
+        TransactionOptions options = new()
+        {
+            Database = database,
+            Mode = Random.Pick(TransactionMode.ReadOnly, TransactionMode.Deferred),
+            Client = ClientAddress.Application,
+            IsStrong = consistency.IsStrong,
+            MinIndex = consistency.MinIndex,
+        };
+        var start = Cluster.Promises.Begin(process, database);
+        var result = await TransactAsync(process, options, Read);
+        Cluster.Judge(process, Read, (result as WriteResult.NotDone)?.Failure, TransactionErrors);
+        if (result is not WriteResult.Done(var index, [{ Rows: { } rows }]))
+        {
+            return null;
+        }
+
+        Cluster.Promises.CheckRead(start, consistency, index);
+        return new(index, rows);
     }
 
     /// <summary>Also reaches a leader that is cut off, or was frozen.</summary>
     private Task AskAllAsync()
     {
         var database = Random.Pick(RandomCluster.Databases);
-        ReadConsistency recent = new(MinIndex: Cluster.SetUpAt, StalenessMax: TimeSpan.FromMilliseconds(60));
+        ReadConsistency recent = new(MinIndex: Cluster.SetUpAt, StalenessMax: TimeSpan.FromMilliseconds(Random.Pick(60, 300)));
         var requests = Cluster
             .Members.Where(machine => machine.Node is not null)
             .Select(machine => Random.Next(2) == 0 ? AskAsync(machine.Process!) : ReadAsync(machine.Process!, database, recent));

@@ -6,6 +6,7 @@ using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;
 
@@ -115,21 +116,10 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
     private Task<IReadOnlyList<HranaOutcome>?> ExecuteAsync(SimulatedProcess process, HranaStep[] steps, string key) =>
         process.RequestAsync(async node =>
         {
-            var backend = new HranaBackend(
-                node.Topology,
-                node.Timeouts,
-                node.Position,
-                node.Authority,
-                node.Barrier,
-                node.Reads,
-                node.Recorder,
-                node.Writes,
-                node.Transactions
-            );
             using var store = new StreamStore(Cluster.Settings.Replication.Transactions);
             using var memory = new MemoryBudget(1 << 20).Open();
             _ = DatabaseName.TryParse(_database, out var database);
-            using var stream = new HranaStream(backend, store, database!, token: null, Baton.Initial);
+            using var stream = new HranaStream(node.CreateHranaBackend(), store, database!, token: null, Baton.Initial);
             var request = new HranaRequest(ClientAccess.Application, ClientAddress.Application, ShownToken: null, memory, default)
             {
                 Key = key,

@@ -106,12 +106,7 @@ internal sealed class ShopWorkload(RandomCluster cluster) : Workload(cluster)
 
         // A key from before a restore is a conflict, which does not say what has become of the write.
         var result = isOffline
-            ? Cluster.Judge(
-                process,
-                write,
-                await process.RequestAsync(node => node.Offline.Writer.WriteAsync(write, Cluster.RequestTimeout, memory: null)),
-                FailureCode.Conflict
-            )
+            ? await Cluster.WriteOfflineAsync(process, write, FailureCode.Conflict)
             : await SendAsync(write, FailureCode.Conflict);
         switch (result)
         {

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Tests.Simulator.Workloads;
@@ -12,7 +13,7 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
     private Caller? _revoked;
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>
-        [RepeatAsync(LiveAsync, 1, stop), RepeatAsync(AbuseAsync, 0.5, stop)];
+        [RepeatAsync(LiveAsync, 1, stop), RepeatAsync(() => _revoked is { } caller ? AbuseAsync(caller) : Task.CompletedTask, 0.5, stop)];
 
     public override async Task CheckAsync()
     {
@@ -32,13 +33,11 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
         }
 
         // The API accepts a token only when its node knows it.
-        if (await Cluster.DrawProcessAsync() is var process && process.Node!.Tokens.Current?.FindById(caller.TokenId!) is not null)
-        {
-            await Cluster.WriteAsync(process, RandomCluster.Write("main", FileDamage.Touch) with { Caller = caller });
-        }
-
-        var (_, result) = await ChangeAsync(new RevokeTokenOperation(name));
-        if (result is WriteResult.Done)
+        var process = await Cluster.DrawProcessAsync();
+        var token = process.Node!.Tokens.Current?.FindById(caller.TokenId!);
+        await (token is null ? Task.CompletedTask : UseAsync(process, caller));
+        TransactionOptions options = new() { Client = caller.Client, Token = token };
+        if (await (token is not null && process.IsRunning ? OutliveAsync(process, options, FileDamage.Touch, RevokeAsync) : RevokeAsync()))
         {
             Cluster.Count("revocation");
             _revoked = caller;
@@ -47,13 +46,38 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
         {
             _nameNumber++;
         }
+
+        async Task<bool> RevokeAsync()
+        {
+            var (revoker, result) = await ChangeAsync(new RevokeTokenOperation(name));
+            if (result is not WriteResult.Done)
+            {
+                return false;
+            }
+
+            await Task.WhenAll(RequireNoReadAsync(revoker, caller, default), AbuseAsync(caller));
+            return true;
+        }
+    }
+
+    /// <summary>Writes with a token, and tries something that its role or its list of databases forbids.</summary>
+    private async Task UseAsync(SimulatedProcess process, Caller caller)
+    {
+        var forbidden = Random.Pick(RandomCluster.Write("a", FileDamage.Touch), RandomCluster.Write("main", "CREATE TABLE forbidden(a)"));
+        var results = await Task.WhenAll(
+            Cluster.WriteAsync(process, forbidden with { Caller = caller }, FailureCode.Forbidden, FailureCode.NotMaster),
+            Cluster.WriteAsync(process, RandomCluster.Write("main", FileDamage.Touch) with { Caller = caller })
+        );
+        Require(results[0] is not WriteResult.Done, $"{caller} has executed {forbidden.Statements[0].Sql} in {forbidden.Database}.");
     }
 
     private async Task<Caller?> TryCreateAsync(string name, TokenRole role)
     {
         var hash = new byte[32];
         Random.NextBytes(hash);
-        var (process, result) = await ChangeAsync(new CreateTokenOperation(name, role, [], LifetimeMs: null, hash, MustBeFirst: false));
+        var (process, result) = await ChangeAsync(
+            new CreateTokenOperation(name, role, role == TokenRole.Admin ? [] : ["main"], LifetimeMs: null, hash, MustBeFirst: false)
+        );
         return result is WriteResult.Done && process.Node!.Tokens.Current?.All.FirstOrDefault(token => token.Name == name) is { } created
             ? StoredToken.CallerOf("192.0.2.1", created)
             : null;
@@ -74,27 +98,31 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
         return (process, result);
     }
 
-    private async Task AbuseAsync()
+    private async Task AbuseAsync(Caller caller)
     {
-        if (_revoked is not { } caller)
-        {
-            return;
-        }
-
-        var write = RandomCluster.Write("main", "UPDATE canary SET n = -1000000") with { Caller = caller };
+        var read = RequireNoReadAsync(await Cluster.DrawProcessAsync(), caller, new(IsStrong: true));
+        var write = Random.Pick(
+            RandomCluster.Write("main", "UPDATE canary SET n = -1000000"),
+            RandomCluster.Write(new SaveQueryOperation(new("main", "abuse", FileDamage.Look)))
+        );
         Require(
-            await SendAsync(write, FailureCode.Unauthorized) is not WriteResult.Done,
+            await SendAsync(write with { Caller = caller }, FailureCode.Unauthorized) is not WriteResult.Done,
             $"A write with the revoked {caller} has succeeded."
         );
-        var read = await (await Cluster.DrawProcessAsync()).RequestAsync(node =>
+        await read;
+    }
+
+    private async Task RequireNoReadAsync(SimulatedProcess process, Caller caller, ReadConsistency consistency)
+    {
+        var read = await process.RequestAsync(node =>
             node.Reads.QueryAsync(
                 "main",
                 RandomCluster.Sql("SELECT 1"),
-                new(IsStrong: true),
+                consistency,
                 new(Cluster.RequestTimeout) { Caller = caller },
                 default
             )
         );
-        Require(read is not QueryResult.Done, $"A strong read with the revoked {caller} has succeeded.");
+        Require(read is not QueryResult.Done, $"A read with {consistency} and the revoked {caller} has succeeded on node {process.Id}.");
     }
 }

@@ -1,8 +1,11 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Offline;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;
 
@@ -13,6 +16,10 @@ internal abstract class Workload(RandomCluster cluster)
 
     /// <summary>The statements that create its tables in each database.</summary>
     public virtual IReadOnlyList<string> Schema => [];
+
+    /// <summary>The further errors of interactive transactions. A node with an empty folder does not know the database at first.</summary>
+    protected static FailureCode[] TransactionErrors { get; } =
+    [FailureCode.Busy, FailureCode.TransactionLost, FailureCode.TransactionTimeout, FailureCode.NoSuchDatabase];
 
     protected RandomCluster Cluster => cluster;
 
@@ -60,9 +67,73 @@ internal abstract class Workload(RandomCluster cluster)
         while (!stop.IsCancellationRequested)
         {
             await step();
-            await cluster.PauseAsync(Math.Min(5, pauseSecondsMax * cluster.Settings.PauseFactor));
+            await cluster.RestAsync(Math.Min(5, pauseSecondsMax * cluster.Settings.PauseFactor));
         }
     }
+
+    /// <summary>Runs a transaction of one statement on a process.</summary>
+    /// <param name="process">The process.</param>
+    /// <param name="options">The transaction.</param>
+    /// <param name="sql">The statement.</param>
+    /// <param name="beforeCommit">What happens between the statement and the commit; null for nothing.</param>
+    /// <returns>The commit's index with the statement's result, or the first error; null if the process was killed.</returns>
+    protected Task<WriteResult?> TransactAsync(
+        SimulatedProcess process,
+        TransactionOptions options,
+        string sql,
+        Func<Task>? beforeCommit = null
+    ) =>
+        process.RequestAsync(async node =>
+        {
+            var limit = cluster.RequestTimeout;
+            using var transaction = node.Transactions.Open(options, out var refusal);
+            var step = (refusal ?? await transaction!.BeginAsync(limit, default)) is { } failure
+                ? new(null, failure)
+                : await transaction!.RunAsync(RandomCluster.Sql(sql), limit, default);
+            if (step.Failure is not null)
+            {
+                return new WriteResult.NotDone(step.Failure);
+            }
+
+            // A process ends only after its requests, so this one must not wait for other nodes then.
+            for (var work = beforeCommit?.Invoke(); work is { IsCompleted: false } && process.IsRunning; )
+            {
+                await Task.WhenAny(work, cluster.PauseAsync(0.05));
+            }
+
+            var result = await transaction!.CommitAsync(limit, default);
+            return result is WriteResult.Done done ? done with { Results = [step.Result!] } : result;
+        });
+
+    /// <summary>Does something while a transaction is open, which then must not commit.</summary>
+    /// <param name="process">The transaction's process.</param>
+    /// <param name="options">The transaction.</param>
+    /// <param name="sql">Its write.</param>
+    /// <param name="end">Ends its token or its database, and returns whether that was acknowledged. It is called once.</param>
+    /// <returns>The result of <paramref name="end"/>.</returns>
+    protected async Task<bool> OutliveAsync(SimulatedProcess process, TransactionOptions options, string sql, Func<Task<bool>> end)
+    {
+        Task<bool>? ending = null;
+        var result = await TransactAsync(process, options with { Mode = TransactionMode.Concurrent }, sql, () => ending = end());
+        var hasEnded = await (ending ?? end());
+        Require(
+            !hasEnded || !process.IsRunning || result is not WriteResult.Done,
+            $"{sql} was committed after the end of its token or database."
+        );
+        return hasEnded;
+    }
+
+    /// <summary>
+    /// Whether an offline write is a conflict through no fault of its own. An operator may have cancelled its submission. That may also have
+    /// hit an injected bug, whose code the outbox does not store, or a damaged file for which no majority had a better one yet.
+    /// </summary>
+    protected bool IsAccidental(OfflineWrite write) =>
+        write.Conflict!.Failure is var failure
+        && (
+            failure.Code == FailureCode.Cancelled
+            || failure.Detail == InternalErrors.Failure.Detail
+            || (failure.SqliteCode == SQLitePCL.raw.SQLITE_CORRUPT && cluster.HasDamagedFiles)
+        );
 
     /// <summary>The operator retries or discards the conflicts of a database on a random node.</summary>
     /// <param name="database">The database.</param>

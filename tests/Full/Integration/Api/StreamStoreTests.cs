@@ -3,8 +3,8 @@ using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Replication;
 using DistDb.Tests.Scenarios;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Integration.Api;
 
@@ -47,7 +47,7 @@ public sealed class StreamStoreTests
         IsKept(store, later).Should().BeTrue();
         greedy.Count(s => IsKept(store, s)).Should().Be(StreamsMax - 2);
 
-        HranaStream Open(StoredToken token) => new(BackendOf(cluster[0]), store, DatabaseName.Main, token, Baton.Initial);
+        HranaStream Open(StoredToken token) => new(cluster[0].CreateHranaBackend(), store, DatabaseName.Main, token, Baton.Initial);
     }
 
     [Scenario]
@@ -55,8 +55,8 @@ public sealed class StreamStoreTests
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 1);
         using var store = new StreamStore(cluster[0].Transactions.Limits, streamsMax: 1);
-        using var busy = new HranaStream(BackendOf(cluster[0]), store, DatabaseName.Main, _greedy, Baton.Initial);
-        using var idle = new HranaStream(BackendOf(cluster[0]), store, DatabaseName.Main, _greedy, Baton.Initial);
+        using var busy = new HranaStream(cluster[0].CreateHranaBackend(), store, DatabaseName.Main, _greedy, Baton.Initial);
+        using var idle = new HranaStream(cluster[0].CreateHranaBackend(), store, DatabaseName.Main, _greedy, Baton.Initial);
         (await ExecuteAsync(busy, "BEGIN")).Should().BeNull();
 
         store.Keep(busy);
@@ -82,7 +82,7 @@ public sealed class StreamStoreTests
 
         store.StoredChars.Taken.Should().Be(0);
 
-        HranaStream Open(StoredToken token) => new(BackendOf(cluster[0]), store, DatabaseName.Main, token, Baton.Initial);
+        HranaStream Open(StoredToken token) => new(cluster[0].CreateHranaBackend(), store, DatabaseName.Main, token, Baton.Initial);
 
         static int Fill(HranaStream stream) => Enumerable.Range(0, 20).Count(id => stream.StoreSql(id, "SELECT 1") is null);
     }
@@ -122,17 +122,4 @@ public sealed class StreamStoreTests
         var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None) { ReadsLocally = true };
         return (await stream.ExecuteAsync(new HranaStatement(ScenarioCluster.Sql(sql), WantRows: true), request)).Failure;
     }
-
-    private static HranaBackend BackendOf(ClusterNode node) =>
-        new(
-            node.Topology,
-            node.Timeouts,
-            node.Position,
-            node.Authority,
-            node.Barrier,
-            node.Reads,
-            node.Recorder,
-            node.Writes,
-            node.Transactions
-        );
 }

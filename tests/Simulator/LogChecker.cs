@@ -1,0 +1,103 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Transport;
+
+namespace DistDb.Tests.Simulator;
+
+/// <summary>
+/// Reads each entry when it is committed, and compares it with what nodes have said about its writes. This covers the writes of all
+/// workloads, also those whose repetition would leave no trace in the data.
+/// </summary>
+internal sealed class LogChecker(RandomCluster cluster)
+{
+    private readonly Dictionary<LogIndex, Term> _terms = [];
+    private readonly Dictionary<WriteId, Term> _committed = [];
+    private readonly Dictionary<WriteId, Term> _forwarded = [];
+    private readonly HashSet<(WriteId, Term)> _refused = [];
+
+    // The idempotency keys and the numbers of offline writes.
+    private readonly HashSet<(string Database, string Name)> _names = [];
+    private readonly Dictionary<string, long> _timesMs = [];
+
+    /// <summary>Reads the entries after an index that a node takes for committed.</summary>
+    public void Read(ClusterNode node, LogIndex after)
+    {
+        var log = node.Replica.Log;
+        for (var index = LogIndex.Max(after, log.BaseIndex).Next; index <= node.Replica.Raft.CommitIndex; index = index.Next)
+        {
+            var entry = log.Read(index, index, bytesMax: 1)[0];
+            _terms[index] = entry.Term;
+            if (entry.ReadCommand() is WriteBatch batch)
+            {
+                Check(entry, batch);
+            }
+        }
+    }
+
+    /// <summary>All nodes commit the same entries (Raft, figure 3).</summary>
+    public void Compare(ClusterNode node)
+    {
+        var (log, index) = (node.Replica.Log, node.Replica.Raft.CommitIndex);
+        if (index > log.BaseIndex && _terms.TryGetValue(index, out var term) && !log.Holds(index, term))
+        {
+            cluster.Fail($"Node {node.Id} has committed another entry {index} than that of term {term}.");
+        }
+    }
+
+    /// <summary>Receives each message that a node sends.</summary>
+    public void Check(Letter letter)
+    {
+        if (letter.Message is ForwardedWrite attempt)
+        {
+            _forwarded[attempt.Command.Id] = attempt.Term;
+            Check(attempt.Command.Id);
+        }
+        else if (letter.Message is WriteRefused { Failure.Code: not FailureCode.OutcomeUnknown } refusal)
+        {
+            _refused.Add((refusal.Id, refusal.Term));
+            Check(refusal.Id);
+        }
+    }
+
+    private void Check(Entry entry, WriteBatch batch)
+    {
+        foreach (var write in batch.Writes.Select(logged => logged.Command).Where(write => write.Id != default))
+        {
+            if (!_committed.TryAdd(write.Id, entry.Term))
+            {
+                cluster.Fail($"Entry {entry.Index} has the write {write.Id} a second time.");
+            }
+
+            Check(write.Id);
+
+            // A database that is dropped or restored begins afresh.
+            if (!RandomCluster.Databases.Contains(write.Lane))
+            {
+                continue;
+            }
+
+            string?[] names = [write.IdempotencyKey, write.Offline is { IsFence: false } kept ? $"{kept.Number} of {kept.Outbox}" : null];
+            foreach (var name in names.OfType<string>().Where(name => !_names.Add((write.Database, name))))
+            {
+                cluster.Fail($"Entry {entry.Index} has the write {name} a second time.");
+            }
+
+            if (batch.TimeMs < _timesMs.GetValueOrDefault(write.Database))
+            {
+                cluster.Fail($"The time of {write.Database} goes back in entry {entry.Index}.");
+            }
+
+            _timesMs[write.Database] = batch.TimeMs;
+        }
+    }
+
+    /// <summary>The leader that commits a write does not refuse it, and no later leader gets it (ADR 3).</summary>
+    private void Check(WriteId id)
+    {
+        if (_committed.TryGetValue(id, out var term) && (_refused.Contains((id, term)) || _forwarded.GetValueOrDefault(id) > term))
+        {
+            cluster.Fail($"The write {id} is committed in term {term}, but was refused in it, or sent to a later leader.");
+        }
+    }
+}
