@@ -113,7 +113,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             Writes,
             _sqlite,
             availability,
-            name => replica.Directory.Peers.Any(peer => replica.Reports.SurelyHas(peer, name)),
+            replica.Holdings.MayBeAtPeer,
             runtime,
             logger
         );

@@ -83,6 +83,14 @@ internal sealed class MemberHoldings(
         return !IsVoter && deleted > dispensable ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
     }
 
+    /// <summary>
+    /// Whether another node may have a good file of a database. A silent voter may: it could be restarting, or this node has just started.
+    /// </summary>
+    public bool MayBeAtPeer(string database) =>
+        directory.Peers.Any(peer =>
+            (directory.Membership.IsVoter(peer) || reports.IsTrusted(peer, database)) && !reports.ReportsLossOf(peer, database)
+        );
+
     private LogIndex FindDispensableByVoters(bool trustsCopies) =>
         directory.Membership.Voters.Select(voter => voter == directory.Self ? Own : reports.HoldingsOf(voter)).ToList() is [_, ..] voters
             ? FindDispensable(voters, trustsCopies)

@@ -411,8 +411,10 @@ public sealed class CatchUpTests
         Copied(cluster).Should().BeEmpty();
     }
 
-    [Scenario]
-    public async Task A_restore_keeps_the_keys_of_a_database_that_only_the_master_lacks()
+    [ScenarioTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_restore_keeps_the_keys_of_a_database_that_only_the_master_lacks(bool hasReports)
     {
         await using var cluster = await StartAsync();
         WriteCommand write = new()
@@ -426,8 +428,9 @@ public sealed class CatchUpTests
         await cluster.StopAsync(0);
         DatabaseFile.Delete(cluster.FolderOf(0).DatabasePath("a"));
         cluster.Network.Drop(letter => letter.Message is SnapshotOffer { Database: "a" });
+        cluster.Network.Drop(letter => !hasReports && letter is { To: 0, Message: NodeReport });
         await cluster.StartAsync(0);
-        await cluster.UntilAsync(() => cluster[0].Replica.Reports.SurelyHas(new(1), "a"), "the master has the leader's report");
+        await cluster.UntilAsync(() => !hasReports || cluster[0].Replica.Reports.HoldingsOf(new(1)) is not null, "the leader has reported");
 
         await RestoreAsync(cluster, "c", "a");
 

@@ -64,7 +64,7 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     public bool IsTrusted(NodeId peer, string name) =>
         TroubleOf(peer) < int.MaxValue && _reports.GetValueOrDefault(peer)?.Doubted.Contains(name) != true;
 
-    /// <summary>Like <see cref="IsTrusted"/>, but false without a report that names all files in doubt.</summary>
-    public bool SurelyHas(NodeId peer, string name) =>
-        IsTrusted(peer, name) && _reports.GetValueOrDefault(peer) is { Doubted.Count: < NodeReport.DoubtedMax };
+    /// <summary>Whether a peer has just reported that it lacks or doubts a file, or too many files to name them.</summary>
+    public bool ReportsLossOf(NodeId peer, string name) =>
+        DiskOf(peer) is not null && (!IsTrusted(peer, name) || _reports[peer].Doubted.Count >= NodeReport.DoubtedMax);
 }

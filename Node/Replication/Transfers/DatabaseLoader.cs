@@ -10,7 +10,7 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Transfers;
 
 /// <summary>Turns files into databases on all nodes, by way of staging databases (ADR 14). Thread safe.</summary>
-/// <param name="isAtPeer">Whether a connected peer has a good file of a database.</param>
+/// <param name="mayBeAtPeer">Whether another node may have a good file of a database.</param>
 internal sealed class DatabaseLoader(
     TimeSpan resendInterval,
     DatabaseSet databases,
@@ -19,7 +19,7 @@ internal sealed class DatabaseLoader(
     WriteService writer,
     SqliteUpgrade sqlite,
     NodeAvailability availability,
-    Func<string, bool> isAtPeer,
+    Func<string, bool> mayBeAtPeer,
     NodeRuntime runtime,
     ILogger logger
 )
@@ -177,7 +177,7 @@ internal sealed class DatabaseLoader(
             }
 
             // A master that is only catching up must not discard the keys, or repeated writes would be executed again.
-            var isLost = (databases.Missing.Contains(load.Name) && !isAtPeer(load.Name)) || availability.IsStoppedByBug(load.Name);
+            var isLost = (databases.Missing.Contains(load.Name) && !mayBeAtPeer(load.Name)) || availability.IsStoppedByBug(load.Name);
             load = load with { ByteCount = length, IsOfLost = load.Replaces && isLost };
             var result = await pending
                 .SubmitAsync(command with { Operation = load }, runtime.Time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
