@@ -32,6 +32,7 @@ internal sealed class RandomCluster : SimulatedCluster
 
     private readonly SortedDictionary<int, ClusterSettings> _members = [];
     private readonly List<EventLoop.Event> _resting = [];
+    private TimeSpan _rushedAt;
     private long _lastNumber;
 
     public RandomCluster(SimulationSettings settings)
@@ -48,7 +49,7 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>Raised with a node whose outbox no longer counts, because its folder is lost or it leaves the cluster.</summary>
     public event Action<int>? OutboxLost;
 
-    /// <summary>The databases that exist throughout. Each has the tables of all workloads.</summary>
+    /// <summary>The databases that exist throughout.</summary>
     public static IReadOnlyList<string> Databases { get; } = ["main", "a", "b"];
 
     /// <summary>The clients are applications that contain a node, so they need no token.</summary>
@@ -128,8 +129,10 @@ internal sealed class RandomCluster : SimulatedCluster
     public Task PauseAsync(double secondsMax) => Loop.DelayAsync(Loop.Draw(TimeSpan.FromSeconds(secondsMax)));
 
     /// <summary>Lets a client wait for a random time, or until the next <see cref="RushAsync"/>.</summary>
+    /// <param name="secondsMax">The limit just after a rush. It grows from there, because a long wait for a repair needs few requests.</param>
     public async Task RestAsync(double secondsMax)
     {
+        secondsMax = Math.Min(5, secondsMax * (Settings.PauseFactor + (Loop.Now - _rushedAt).TotalSeconds));
         var rest = new TaskCompletionSource();
         var end = Loop.Schedule(Loop.Draw(TimeSpan.FromSeconds(secondsMax)), () => rest.TrySetResult());
         _resting.Add(end);
@@ -141,9 +144,10 @@ internal sealed class RandomCluster : SimulatedCluster
     /// Wakes most clients, and returns while their requests are under way. A request takes a hundredth of its client's pause, so a fault at
     /// a random time would rarely hit one.
     /// </summary>
-    public Task RushAsync()
+    public Task RushAsync(int percent = 75)
     {
-        foreach (var end in _resting.Where(_ => Random.Next(4) > 0))
+        _rushedAt = Loop.Now;
+        foreach (var end in _resting.Where(_ => Random.Next(100) < percent))
         {
             Loop.Schedule(Loop.Draw(TimeSpan.FromMilliseconds(2)), end.Action!);
         }

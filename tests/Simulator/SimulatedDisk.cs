@@ -82,7 +82,7 @@ internal sealed class SimulatedDisk(EventLoop loop, NodeFolder folder) : IDispos
         );
 
     /// <summary>Whether a power failure could change a byte of a file. False if it does not exist.</summary>
-    public bool HasUnsyncedBytes(string path) => File.Exists(path) && !Synced!.Find(path).AsSpan().StartsWith(SyncedFiles.Read(path));
+    public bool HasUnsyncedBytes(string path) => File.Exists(path) && Synced!.HasUnsyncedBytes(path);
 
     /// <summary>Lets another program take all but some of the free space.</summary>
     public void Fill(long freeBytes) => _foreignBytes += Math.Max(0, Measure().Free - freeBytes);

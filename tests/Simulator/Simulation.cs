@@ -121,6 +121,7 @@ internal sealed class Simulation
 
         Announce("The clients stop.");
         stop.Cancel();
+        await _cluster.RushAsync(percent: 100);
         await WithinAsync(clients, "all clients have their answers", _recoveryMax);
         foreach (var workload in _workloads)
         {
@@ -144,7 +145,11 @@ internal sealed class Simulation
         foreach (var database in RandomCluster.Databases)
         {
             await _cluster.PersistAsync(RandomCluster.Write(new CreateDatabaseOperation(database, IfNotExists: true)));
-            string[] schema = [.. FileDamage.Schema, .. _workloads.SelectMany(workload => workload.Schema)];
+            string[] schema =
+            [
+                .. FileDamage.Schema,
+                .. _workloads.Where(workload => workload.Databases.Contains(database)).SelectMany(workload => workload.Schema),
+            ];
             _cluster.SetUpAt = (await _cluster.PersistAsync(RandomCluster.Write(database, schema))).Index;
         }
 

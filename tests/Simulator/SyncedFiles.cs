@@ -14,14 +14,15 @@ internal sealed class SyncedFiles(string folder)
     private static readonly DateTime _mark = new(2001, 1, 1, 0, 0, 0, DateTimeKind.Utc);
 
     // The latest sync is last.
-    private readonly List<(SafeFileHandle Handle, byte[] Content)> _files = [];
+    private readonly List<(SafeFileHandle Handle, ArraySegment<byte> Content)> _files = [];
+    private byte[] _buffer = [];
     private int _pruneAtCount;
 
     /// <summary>Reads a file that a node may have open.</summary>
     public static byte[] Read(string path)
     {
         using var handle = Open(path);
-        return Read(handle, buffer: []);
+        return Read(handle, buffer: []).Array!;
     }
 
     /// <summary>What a power failure leaves of a file: either length, and either content of each block.</summary>
@@ -54,7 +55,7 @@ internal sealed class SyncedFiles(string folder)
         }
 
         var handle = Open(path);
-        byte[] previous = [];
+        var previous = ArraySegment<byte>.Empty;
         if (IndexOf(handle) is >= 0 and var index)
         {
             (var replaced, previous) = _files[index];
@@ -62,7 +63,7 @@ internal sealed class SyncedFiles(string folder)
             _files.RemoveAt(index);
         }
 
-        _files.Add((handle, content ?? Read(handle, previous)));
+        _files.Add((handle, content is null ? Read(handle, previous.Array!) : new(content)));
         if (_files.Count > _pruneAtCount)
         {
             Prune();
@@ -73,7 +74,16 @@ internal sealed class SyncedFiles(string folder)
     public byte[]? Find(string path)
     {
         using var handle = Open(path);
-        return IndexOf(handle) is >= 0 and var index ? [.. _files[index].Content] : null;
+        return IndexOf(handle) is >= 0 and var index ? _files[index].Content.ToArray() : null;
+    }
+
+    /// <summary>Whether a power failure could change a byte of an existing file.</summary>
+    public bool HasUnsyncedBytes(string path)
+    {
+        using var handle = Open(path);
+        var content = Read(handle, _buffer);
+        _buffer = content.Array!;
+        return IndexOf(handle) is >= 0 and var index ? !_files[index].Content.AsSpan().StartsWith(content) : content.Count > 0;
     }
 
     /// <summary>Forgets and closes all files.</summary>
@@ -83,12 +93,16 @@ internal sealed class SyncedFiles(string folder)
         _files.Clear();
     }
 
-    /// <summary>Uses the buffer if it fits. The log is synced thousands of times, mostly at the same size.</summary>
-    private static byte[] Read(SafeFileHandle handle, byte[] buffer)
+    /// <summary>Uses the buffer if it fits. Logs are synced thousands of times while they grow.</summary>
+    private static ArraySegment<byte> Read(SafeFileHandle handle, byte[] buffer)
     {
         var length = checked((int)RandomAccess.GetLength(handle));
-        var content = buffer.Length == length ? buffer : GC.AllocateUninitializedArray<byte>(length);
-        return RandomAccess.Read(handle, content, 0) == length ? content : throw new EndOfStreamException();
+        var content = new ArraySegment<byte>(
+            buffer.Length >= length ? buffer : GC.AllocateUninitializedArray<byte>(length + buffer.Length),
+            0,
+            length
+        );
+        return RandomAccess.Read(handle, content.AsSpan(), 0) == length ? content : throw new EndOfStreamException();
     }
 
     private static SafeFileHandle Open(string path) =>

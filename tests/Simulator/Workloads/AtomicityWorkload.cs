@@ -27,10 +27,12 @@ internal sealed class AtomicityWorkload : Workload
         _feed = new(cluster, _database, "parts");
     }
 
+    public override IReadOnlyList<string> Databases => [_database];
+
     public override IReadOnlyList<string> Schema =>
         [
             "CREATE TABLE parts(number INTEGER NOT NULL)",
-            "CREATE TABLE wholes(id INTEGER UNIQUE, parent REFERENCES wholes(id) DEFERRABLE INITIALLY DEFERRED)",
+            $"CREATE TABLE wholes(id INTEGER UNIQUE, parent REFERENCES wholes(id) {Random.Pick("", "DEFERRABLE INITIALLY DEFERRED")})",
         ];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>

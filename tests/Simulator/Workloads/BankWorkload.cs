@@ -20,6 +20,8 @@ internal sealed class BankWorkload(RandomCluster cluster) : Workload(cluster)
     private readonly string _database = cluster.Random.Pick(RandomCluster.Databases);
     private readonly List<Operation<BankCall>> _history = [];
 
+    public override IReadOnlyList<string> Databases => [_database];
+
     public override IReadOnlyList<string> Schema =>
         [
             "CREATE TABLE accounts(account INTEGER PRIMARY KEY, balance INTEGER NOT NULL CHECK (balance >= 0))",

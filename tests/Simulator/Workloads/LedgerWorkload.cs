@@ -35,6 +35,8 @@ internal sealed class LedgerWorkload : Workload
         };
     }
 
+    public override IReadOnlyList<string> Databases => [_database];
+
     public override IReadOnlyList<string> Schema =>
         [
             "CREATE TABLE ledger(number INTEGER NOT NULL)",

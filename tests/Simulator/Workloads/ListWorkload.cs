@@ -25,6 +25,8 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
     // The last acknowledged append, and its entry.
     private (ListStep.Append Step, LogIndex Index)? _latest;
 
+    public override IReadOnlyList<string> Databases => [_database];
+
     public override IReadOnlyList<string> Schema => [ListSql.Schema];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>

@@ -26,6 +26,8 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
     // What the clients were told about the row of each branch.
     private readonly Dictionary<(long Number, string Branch), Outcome> _outcomes = [];
 
+    public override IReadOnlyList<string> Databases => [_database];
+
     public override IReadOnlyList<string> Schema =>
         ["CREATE TABLE purse(coins CHECK (coins >= 0))", "INSERT INTO purse VALUES (0)", "CREATE TABLE branches(number, branch)"];
 

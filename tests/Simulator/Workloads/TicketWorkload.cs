@@ -25,6 +25,8 @@ internal sealed class TicketWorkload : Workload
         cluster.OutboxLost += node => _tickets.FindAll(ticket => ticket.Outbox == node).ForEach(ticket => ticket.IsLost = true);
     }
 
+    public override IReadOnlyList<string> Databases => [_database];
+
     public override IReadOnlyList<string> Schema => ["CREATE TABLE tickets(number, stamp)"];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>
@@ -50,8 +52,10 @@ internal sealed class TicketWorkload : Workload
 
     private bool Retries(OfflineWrite write)
     {
-        Require(IsAccidental(write), $"The offline write {write.Id} is a conflict: {write.Conflict}");
-        return true;
+        var isTwin =
+            write.Conflict!.Failure.Code == FailureCode.UnexpectedKeys && _tickets.Single(ticket => ticket.Key == write.Id).HasTwin;
+        Require(isTwin || IsAccidental(write), $"The offline write {write.Id} is a conflict: {write.Conflict}");
+        return !isTwin;
     }
 
     private async Task SellAsync(SimulatedMachine machine)
@@ -81,11 +85,14 @@ internal sealed class TicketWorkload : Workload
         {
             Cluster.Count(ticket.Outcome == Outcome.Done ? "ticket, repeated" : "ticket");
             ticket.Outcome = Outcome.Done;
-            ticket.Stamps.AddRange(sold.Rows?.Rows.Select(row => row[0].Text) ?? []);
+            ticket.Stamps.AddRange(
+                sold.Rows is { Rows: [[var stamp]] } && (result is WriteResult.Done || !ticket.HasTwin) ? [stamp.Text] : []
+            );
         }
         else if (ticket.Outcome == Outcome.NotDone)
         {
             ticket.Outcome = OutcomeOf(result);
+            ticket.HasTwin = ticket.Outcome == Outcome.Unknown;
         }
     }
 
@@ -95,7 +102,7 @@ internal sealed class TicketWorkload : Workload
         var write = RandomCluster.Write(_database) with
         {
             Statements = [TestDatabase.Sql(sql, SqlValue.From(number))],
-            IdempotencyKey = $"ticket-{ticket.Number}",
+            IdempotencyKey = ticket.Key,
         };
         return await (
             ticket.Outbox is null
@@ -112,6 +119,13 @@ internal sealed class TicketWorkload : Workload
 
         /// <summary>Whether its outbox is lost, with or without it.</summary>
         public bool IsLost { get; set; }
+
+        /// <summary>
+        /// Whether an attempt had no result. If that was executed, a tentative repetition has another stamp, and rightly becomes a conflict.
+        /// </summary>
+        public bool HasTwin { get; set; }
+
+        public string Key => $"ticket-{Number}";
 
         public List<string> Stamps { get; } = [];
     }

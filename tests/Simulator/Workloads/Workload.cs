@@ -14,8 +14,11 @@ internal abstract class Workload(RandomCluster cluster)
 {
     private readonly Stack<Session> _idleSessions = [];
 
-    /// <summary>The statements that create its tables in each database.</summary>
+    /// <summary>The statements that create its tables in each of its <see cref="Databases"/>.</summary>
     public virtual IReadOnlyList<string> Schema => [];
+
+    /// <summary>Where it needs its tables. A deferred foreign key rules out early answers, so it must not be in all databases.</summary>
+    public virtual IReadOnlyList<string> Databases => RandomCluster.Databases;
 
     /// <summary>The further errors of interactive transactions. A node with an empty folder does not know the database at first.</summary>
     protected static FailureCode[] TransactionErrors { get; } =
@@ -67,7 +70,7 @@ internal abstract class Workload(RandomCluster cluster)
         while (!stop.IsCancellationRequested)
         {
             await step();
-            await cluster.RestAsync(Math.Min(5, pauseSecondsMax * cluster.Settings.PauseFactor));
+            await cluster.RestAsync(pauseSecondsMax);
         }
     }
 
