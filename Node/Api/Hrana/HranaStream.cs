@@ -60,11 +60,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     // The key for the commit of a transaction that has begun in the current request; otherwise null.
     private string? _commitKey;
 
-    // Whether a statement of that transaction has failed or was skipped. If it then commits nothing, another attempt still could.
-    private bool _hasMissedStep;
+    // Whether a statement of that transaction has failed or was skipped, or its end has a condition. If it then commits nothing, another
+    // attempt still could.
+    private bool _mayDiffer;
 
-    // Whether a step that would have ended that transaction was skipped.
-    private bool _hasSkippedEnd;
+    // Whether another attempt may be outside of the open transaction by now: its end was skipped, or its BEGIN has a condition.
+    private bool _mayBeOutside;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
@@ -101,7 +102,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <exception cref="RequestRejectedException">That is not possible now.</exception>
     public Task SettleAsync(HranaRequest request)
     {
-        if (Unused.IsFenceDue && _transaction is not null && _commitKey is not null)
+        if (Unused.IsFenceDue && _transaction is not null && (_commitKey is not null || _mayBeOutside))
         {
             // Its COMMIT was skipped. It may have the write lock, for which the fence would wait.
             Lose(_ended, isReported: true);
@@ -113,7 +114,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
-        _commitKey = null;
+        (_commitKey, _mayBeOutside) = (null, false);
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -245,14 +246,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
 
         // A BEGIN that has replaced a lost transaction needs its key itself.
-        NoteUnused(_hasSkippedEnd ? keyOutside : null, failure: null, request);
+        NoteUnused(_mayBeOutside ? keyOutside : null, failure: null, request);
         if (failure is null)
         {
             return new HranaOutcome(result, null);
         }
 
         NoteUnused(key, failure, request);
-        _hasMissedStep = true;
+        _mayDiffer = true;
         if (request.Key is not null && MovesBoundary(failure, shape, transaction))
         {
             Lose(failure, isReported: true);
@@ -293,15 +294,25 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             }
 
             var next = request.At(outcomes.Count) with { HasMore = outcomes.Count < steps.Count - 1 };
+            var (wasOpen, isOptional) = (!IsAutocommit, request.Key is not null && step.Condition is not null);
+
+            // An attempt that skips this end would commit the later writes with the transaction's key.
+            _mayDiffer |=
+                wasOpen && isOptional && EndsTransaction(new(step.Statement.Statement.Sql)) && !IsFollowedByRollbackOnly(outcomes.Count);
             outcomes.Add(holds ? await ExecuteAsync(step.Statement, next) : default);
+            _mayBeOutside |= !wasOpen && !IsAutocommit && isOptional;
             if (!holds && request.Key is not null)
             {
                 Skip(new(step.Statement.Statement.Sql), next, isOpen: !IsAutocommit);
-                _hasMissedStep = true;
+                _mayDiffer = true;
             }
         }
 
         return outcomes;
+
+        // libSQL's clients end each batch so. Those that only read need no fence.
+        bool IsFollowedByRollbackOnly(int position) =>
+            position == steps.Count - 2 && TransactionControl.Parse(steps[^1].Statement.Statement.Sql)?.Verb == TransactionVerb.Rollback;
     }
 
     /// <summary>Executes the statements of a text up to the first that fails.</summary>
@@ -388,11 +399,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         };
 
     /// <summary>
-    /// The key that a statement of the open transaction has in an attempt that has not skipped its end; null if there is none. Without a
+    /// The key that a statement of the open transaction has in an attempt that is outside of it; null if there is none. Without a
     /// fence, that attempt would commit the statement alone, although this one rolls it back or commits it too.
     /// </summary>
     private string? KeyOutside(StatementShape statement, HranaRequest request) =>
-        _hasSkippedEnd && _commitKey is not null && !IsAutocommit ? KeyOf(statement, request, isSkipped: true, isOpen: false) : null;
+        _mayBeOutside && !IsAutocommit ? KeyOf(statement, request, isSkipped: true, isOpen: false) : null;
 
     /// <summary>Takes note of a statement that this attempt does not execute. Returns its key, or null.</summary>
     /// <param name="isOpen">Whether a transaction is open before it.</param>
@@ -400,7 +411,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     {
         var key = KeyOf(statement, request, isSkipped: true, isOpen) ?? KeyOutside(statement, request);
         NoteUnused(key, failure: null, request);
-        _hasSkippedEnd |= isOpen && EndsTransaction(statement);
+        _mayBeOutside |= isOpen && EndsTransaction(statement);
         return key;
     }
 
@@ -540,7 +551,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case SessionStep.Commit:
                 return await CommitAsync(request);
             case SessionStep.RollBack:
-                NoteUnused(_hasMissedStep ? _commitKey : null, failure: null, request);
+                NoteUnused(_mayDiffer ? _commitKey : null, failure: null, request);
                 DropTransaction();
                 _session.Ended();
                 return Nothing;
@@ -681,7 +692,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         // Also if it fails, because the transaction's COMMIT must then get a fence.
         var mayWrite = begin.Mode != TransactionMode.ReadOnly;
-        (_commitKey, _hasMissedStep, _hasSkippedEnd) = (mayWrite ? request.StatementKey : null, false, false);
+        (_commitKey, _mayDiffer, _mayBeOutside) = (mayWrite ? request.StatementKey : null, false, false);
         if (_commitKey is not null && await Unused.FenceAsync(request) is { } unsettled)
         {
             return (null, unsettled);
@@ -745,7 +756,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 return (null, failure);
             case (WriteResult.Done { Results: [] }, var key):
                 // A commit without writes uses no key.
-                NoteUnused(_hasMissedStep ? key : null, failure: null, request);
+                NoteUnused(_mayDiffer ? key : null, failure: null, request);
                 break;
             case (_, { } used):
                 Unused.Remove(used);

@@ -158,36 +158,40 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await other.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be(rows);
     }
 
+    /// <summary>TEST succeeds in one of two attempts. A step with a question mark runs only if it has.</summary>
     [Theory]
-    [InlineData("skipped_commit", "COMMIT", "ROLLBACK", "0")]
-    [InlineData("skipped_rollback", "ROLLBACK", "ROLLBACK", "0")]
-    [InlineData("skipped_first_commit", "COMMIT", "COMMIT", "1")]
-    public async Task Write_after_a_skipped_end_of_its_transaction_is_not_committed_alone_by_another_attempt(
+    [InlineData("skipped_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;ROLLBACK", false, "0")]
+    [InlineData("skipped_rollback", "BEGIN IMMEDIATE;TEST;ROLLBACK?;WRITE;ROLLBACK", false, "0")]
+    [InlineData("skipped_first_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;COMMIT", false, "1")]
+    [InlineData("skipped_read_only", "BEGIN TRANSACTION READONLY;TEST;COMMIT?;WRITE", false, "0")]
+    [InlineData("optional_rollback", "BEGIN IMMEDIATE;TEST;ROLLBACK?;WRITE;COMMIT", true, "1")]
+    [InlineData("optional_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;COMMIT", true, "1")]
+    [InlineData("optional_begin", "TEST;BEGIN IMMEDIATE?;WRITE;ROLLBACK", true, "0")]
+    public async Task Attempt_whose_transaction_has_other_bounds_changes_nothing(
         string database,
-        string skipped,
-        string last,
+        string batch,
+        bool passesFirst,
         string count
     )
     {
         var stream = await OpenAsync(database);
         var other = new HranaClient(api.Cluster.Master, database);
-        await ExecuteAsync(other, "INSERT INTO t (rowid, a) VALUES (0, 'obstacle')");
-        object[] steps =
-        [
-            new { stmt = new { sql = "BEGIN IMMEDIATE" } },
-            new { stmt = new { sql = "INSERT INTO t (rowid, a) VALUES (0, 'first')" } },
-            new { stmt = new { sql = skipped }, condition = new { type = "ok", step = 1 } },
-            new { stmt = new { sql = "INSERT INTO t VALUES ('second')" } },
-            new { stmt = new { sql = last } },
-        ];
-        stream.Key = "key";
-        await stream.SendAsync(new { type = "batch", batch = new { steps } });
-        await ExecuteAsync(other, "DELETE FROM t WHERE rowid = 0");
+        await ExecuteAsync(other, "CREATE TABLE input AS SELECT '' AS text");
+        var passed = new { type = "ok", step = Array.IndexOf(batch.Split(';'), "TEST") };
+        var steps = batch
+            .Replace("TEST", "SELECT json(text) FROM input")
+            .Replace("WRITE", "INSERT INTO t VALUES (1)")
+            .Split(';')
+            .Select(sql => new { stmt = new { sql = sql.TrimEnd('?') }, condition = sql.EndsWith('?') ? passed : null });
 
-        stream.Baton = null;
-        await stream.PostAsync(new { type = "batch", batch = new { steps } });
+        foreach (var passes in new[] { passesFirst, !passesFirst })
+        {
+            await ExecuteAsync(other, $"UPDATE input SET text = '{(passes ? "1" : "no JSON")}'");
+            (stream.Key, stream.Baton) = ("key", null);
+            await stream.PostAsync(new { type = "batch", batch = new { steps } });
 
-        (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be(count);
+            (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be(count);
+        }
     }
 
     [Theory]
