@@ -40,7 +40,7 @@ internal sealed class DatabaseSet : IDisposable
         _loader = new(_databases, _list, _drafts);
         _sqlite = new(_databases, _list);
         ChangeNotifier = new(DiskAccount.RuntimeOf(folder));
-        Missing = new(_databases, _list, _snapshots, _drafts);
+        Missing = new(_databases, _list, _snapshots, _drafts, NoteTime);
         Missing.Lost += (name, _) => ChangeNotifier.Notify(name);
     }
 
@@ -377,7 +377,7 @@ internal sealed class DatabaseSet : IDisposable
     public void Commit(EntryTransaction entry)
     {
         var (name, context) = (entry.Name, entry.Context);
-        NoteTime(context);
+        NoteTime(context.TimeMs);
         switch (entry.Operation?.Operation)
         {
             case UseSqliteOperation use:
@@ -638,16 +638,16 @@ internal sealed class DatabaseSet : IDisposable
 
     private void Skip(string name, EntryContext entry)
     {
-        NoteTime(entry);
+        NoteTime(entry.TimeMs);
         _snapshots.Preserve(name, entry.Index, entry.TimeMs);
         _list.Advance(name, entry.Index);
     }
 
-    private void NoteTime(EntryContext entry)
+    private void NoteTime(long timeMs)
     {
-        for (var known = LastTimeMs; known < entry.TimeMs; known = LastTimeMs)
+        for (var known = LastTimeMs; known < timeMs; known = LastTimeMs)
         {
-            Interlocked.CompareExchange(ref _lastTimeMs, entry.TimeMs, known);
+            Interlocked.CompareExchange(ref _lastTimeMs, timeMs, known);
         }
     }
 

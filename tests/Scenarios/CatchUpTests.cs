@@ -599,4 +599,30 @@ public sealed class CatchUpTests
         await cluster.StartAsync(2);
         await cluster.UntilAsync(() => chunks.Count > 0, "the transfer has begun");
     }
+
+    [Scenario]
+    public async Task The_time_of_a_database_does_not_go_back_on_a_leader_that_has_copied_it()
+    {
+        // A comparison of the copy would be an entry, and bring the time with it.
+        await using var cluster = await StartAsync(
+            Options with
+            {
+                Maintenance = Options.Maintenance with { VerifyInterval = TimeSpan.Zero },
+            }
+        );
+        await cluster.StopAsync(2);
+        cluster.ShiftClocks(TimeSpan.FromMinutes(10));
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        await DoAsync(cluster, 0, "a", "CREATE TABLE times AS SELECT unixepoch() AS first");
+        await OutrunAsync(cluster);
+        cluster.ShiftClocks(TimeSpan.Zero);
+        cluster.Network.Drop(letter => letter is { From: 2, Message: ForwardedWrite { Command.Operation: CompareOperation } });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => cluster[2] is { Readiness.IsReady: true, Monitor.View.Repair: null }, "node 2 has its copies");
+        await cluster.ElectAsync(2);
+
+        await DoAsync(cluster, 2, "a", "UPDATE t SET n = unixepoch() >= (SELECT first FROM times)");
+
+        await RequireHealedAsync(cluster, "a", 1);
+    }
 }
