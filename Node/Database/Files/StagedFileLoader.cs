@@ -43,7 +43,7 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
             return new(
                 FailureCode.Repairing,
                 $"The leader waits for a copy of the database \"{load.Name}\". Nothing was changed; try again in a moment. If no node has "
-                    + (load.Replaces ? "a good copy, start all voters or drop the database first." : "a good copy, set \"replace\".")
+                    + (load.Replaces ? "a good copy, start or remove the voters that are down." : "a good copy, set \"replace\".")
             );
         }
 

@@ -24,6 +24,9 @@ internal sealed class DatabaseLoader(
     ILogger logger
 )
 {
+    /// <summary>Nodes that have just started connect and report a lost database within this time.</summary>
+    private static readonly TimeSpan _reportWaitMax = TimeSpan.FromSeconds(2);
+
     /// <summary>Pieces of a file that are replicated concurrently.</summary>
     private const int PiecesUnderWay = 4;
 
@@ -174,6 +177,12 @@ internal sealed class DatabaseLoader(
             if ((await StageAsync(path, staging, command.Caller, beforeLoad) ?? sqlite.RefusalToRestore()) is { } failure)
             {
                 return new WriteResult.NotDone(failure);
+            }
+
+            var reportsDue = runtime.Time.DeadlineAfter(_reportWaitMax);
+            while (load.Replaces && databases.Missing.Contains(load.Name) && mayBeAtPeer(load.Name) && !reportsDue.HasPassed)
+            {
+                await Task.Delay(resendInterval, runtime.Time, cancellationToken);
             }
 
             // A master that is only catching up must not discard the keys, or repeated writes would be executed again.
