@@ -45,7 +45,7 @@ internal sealed class LogChecker(RandomCluster cluster)
         }
     }
 
-    /// <summary>Receives each message that a node sends.</summary>
+    /// <summary>Receives each message between nodes. The leader's own writes have none, so only their entries are checked.</summary>
     public void Check(Letter letter)
     {
         if (letter.Message is ForwardedWrite attempt)

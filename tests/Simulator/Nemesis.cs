@@ -114,7 +114,6 @@ internal sealed class Nemesis
         }
 
         await _cluster.RushAsync();
-        network.Stalled.Clear();
         await HealAsync(_cluster.Members);
 
         bool IsSuccessor(ClusterNode other) => other.Replica.Raft.Leadership is { IsLeader: true } now && now.Term > term;
@@ -148,6 +147,8 @@ internal sealed class Nemesis
     {
         var ids = machines.Select(machine => machine.Id).ToHashSet();
         _cluster.Timeline.Add("heal", $"node {string.Join(", ", ids)}");
+
+        _cluster.Network.Stalled.Clear();
 
         // A single machine has no links of its own, so all its links are meant.
         _cluster.Network.Blocked.RemoveWhere(link =>

@@ -21,6 +21,9 @@ internal sealed class PromiseChecker
     /// <summary>Two round trips of a ready node, on a clock that is slow.</summary>
     private static readonly TimeSpan _readyAgeMax = TimeSpan.FromSeconds(7);
 
+    /// <summary>The last answer to a ready node on slow links, its pause, and its next round trip, on a clock that is slow.</summary>
+    private static readonly TimeSpan _muteMax = TimeSpan.FromSeconds(5.3);
+
     /// <summary>A node notices that it has no leader within this time.</summary>
     private static readonly TimeSpan _leaderlessMin = TimeSpan.FromMilliseconds(200);
 
@@ -314,6 +317,10 @@ internal sealed class PromiseChecker
         Require(
             node.Topology.Membership.IsVoter(node.Id) || node.Topology.IsReadReplica(node.Id),
             $"Node {node.Id} is ready without a vote."
+        );
+        Require(
+            node.Topology.Leader == node.Id || now - _cluster.Network.FindLastHeard(node.Id.Value) < _muteMax,
+            $"Node {node.Id} is ready, although no other node hears it."
         );
         var due = LogIndex.Max(missed, now > _readyAgeMax ? _history.Peek().Committed : default);
         Require(node.Replica.Raft.CommitIndex >= due, $"Node {node.Id} is ready, but has missed entry {due}.");

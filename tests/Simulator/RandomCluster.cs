@@ -92,7 +92,9 @@ internal sealed class RandomCluster : SimulatedCluster
         new()
         {
             Database = database,
-            Statements = [.. statements.Select(Sql)],
+
+            // As in the API. Without counters, a node does not notice which key an offline write has generated.
+            Statements = [.. statements.Select((sql, i) => Sql(sql) with { Counters = i == 0 ? new(0, 0) : null })],
             IsTransaction = statements.Count > 1,
             Caller = Client,
         };

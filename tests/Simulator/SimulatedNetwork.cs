@@ -22,6 +22,7 @@ internal sealed class SimulatedNetwork
     private readonly List<Rule> _rules = [];
     private readonly List<Letter> _sent = [];
     private readonly List<Letter> _delivered = [];
+    private readonly Dictionary<int, TimeSpan> _heardAt = [];
 
     public SimulatedNetwork(EventLoop loop, Timeline timeline)
     {
@@ -49,6 +50,9 @@ internal sealed class SimulatedNetwork
 
     /// <summary>The transports of the running processes.</summary>
     public IReadOnlyDictionary<int, SimulatedTransport> Transports => _transports;
+
+    /// <summary>When a message of a node has last arrived; zero if none has.</summary>
+    public TimeSpan FindLastHeard(int node) => _heardAt.GetValueOrDefault(node);
 
     /// <summary>Connects the new process of a node.</summary>
     public SimulatedTransport Connect(int node, SimulatedClock clock)
@@ -180,6 +184,7 @@ internal sealed class SimulatedNetwork
             {
                 running.Receive(letter.From, PeerMessageCodec.ReadAll(bytes.Span, new(letter.From), new(letter.To)).Single());
                 _delivered.Add(letter);
+                _heardAt[letter.From] = _loop.Now;
             }
 
             wire.InTransit.Dequeue();

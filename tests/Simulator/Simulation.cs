@@ -50,8 +50,10 @@ internal sealed class Simulation
             new RetryWorkload(cluster),
             new AtomicityWorkload(cluster),
             new TicketWorkload(cluster, databases[1]),
+            new StockWorkload(cluster, databases[2]),
+            new ConflictWorkload(cluster),
         ];
-        _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, all.Length + 1))];
+        _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
     }
 
     private Random Random => _cluster.Random;
@@ -94,7 +96,7 @@ internal sealed class Simulation
         var clients = Task.WhenAll(_workloads.SelectMany(workload => workload.Start(stop.Token)).Select(_cluster.FailFastAsync));
         for (var count = Random.Next(1, 4); count > 0; count--)
         {
-            await (Random.Next(2) == 0 ? Random.Pick(ChangeLeadersAsync, ChangeLeadersAsync, WorkOfflineAsync)() : Task.CompletedTask);
+            await (Random.Next(2) == 0 ? Random.Pick(ChangeLeadersAsync, WorkOfflineAsync)() : Task.CompletedTask);
             await Random.Pick(
                 FaultsAsync,
                 FaultsAsync,
@@ -110,6 +112,7 @@ internal sealed class Simulation
                 MissOutcomesAsync,
                 MissOutcomesAsync,
                 HangDatabasesAsync,
+                MuteAsync,
                 DamageAsync,
                 DamageAsync,
                 LoseEverywhereAsync,
@@ -225,6 +228,15 @@ internal sealed class Simulation
                 _cluster.Loop.Schedule(_cluster.Loop.Draw(TimeSpan.FromMilliseconds(5)), fault);
             }
         }
+    }
+
+    /// <summary>A node hears the others, but they do not hear it, for longer than it may stay ready.</summary>
+    private Task MuteAsync()
+    {
+        Announce("A round with a mute node begins.");
+        var mute = Random.Pick(_cluster.Members);
+        _cluster.Network.Stalled.UnionWith(_cluster.Members.Select(other => (mute.Id, other.Id)));
+        return _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(5.5));
     }
 
     /// <summary>A node misses many writes. When it returns, the cluster needs it, because the others have faults in turn.</summary>

@@ -59,6 +59,18 @@ internal sealed record Backup(string Database, long Index, string FilePath)
                 : await node.Loader.LoadAsync(path, Database, replaces: true, foreignKeys: true, RandomCluster.Client, asOf: null, default);
         });
 
+        if (
+            result is WriteResult.Done
+            && process.IsRunning
+            && cluster.Machines[process.Id] is var machine
+            && machine.Folder.DatabasePath(Database) is var restored
+            && File.Exists(restored)
+            && machine.Disk.Synced!.Find(restored) is null
+        )
+        {
+            cluster.Fail($"Node {process.Id} has restored {Database} with a file that is not on its disk.");
+        }
+
         // Another node may have become the master.
         cluster.Judge(
             process,

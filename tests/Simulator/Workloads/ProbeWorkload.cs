@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Changes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Reads;
@@ -33,7 +34,7 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
     public override IReadOnlyList<string> Schema => ["CREATE TABLE probe AS SELECT 0 AS n", "CREATE TABLE patient(number)"];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>
-        [RepeatAsync(ReadBehindWriteAsync, 0.3, stop), RepeatAsync(AskAllAsync, 0.2, stop)];
+        [RepeatAsync(ReadBehindWriteAsync, 0.3, stop), RepeatAsync(AskAllAsync, 0.2, stop), RepeatAsync(ResumeFeedAsync, 0.5, stop)];
 
     public override async Task CheckAsync()
     {
@@ -136,6 +137,51 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
 
         Cluster.Promises.CheckRead(start, consistency, index);
         return new(index, rows);
+    }
+
+    /// <summary>Reads a feed from just before and after its oldest change, and then continues it from one of its pieces.</summary>
+    private async Task ResumeFeedAsync()
+    {
+        var (process, database) = (await Cluster.DrawProcessAsync(), Random.Pick(RandomCluster.Databases));
+        var from = _writes.Count > 0 ? Random.Pick(_writes).Index.Value - 1 : Cluster.SetUpAt.Value;
+        var result = await ReadFeedAsync(new(from));
+        if (result is ChangesResult.Gone { Oldest: var oldest })
+        {
+            result = await ReadFeedAsync(new(from = oldest - Random.Next(2)));
+            Require(from == oldest || result is not ChangesResult.Read, $"The feed of {database} hides that entry {oldest} is gone.");
+        }
+
+        if (result is not ChangesResult.Read { Pieces: [.., var last] pieces })
+        {
+            return;
+        }
+
+        var positions = pieces.Select(piece => piece.Position).ToList();
+        var due = _writes
+            .Where(write => write.Database == database)
+            .Select(write => write.Index.Value)
+            .Where(index => index > from && index < last.Position.Index);
+        Require(
+            positions[0].Index > from && !due.Except(positions.Select(position => position.Index)).Any(),
+            $"The feed of {database} has {string.Join(", ", positions)} after {from}, but the probe has written {string.Join(", ", due)}."
+        );
+
+        // Few entries have several pieces.
+        var place = positions.FindIndex(position => position.Piece is not null) is >= 0 and var inner
+            ? inner
+            : Random.Next(positions.Count);
+        if (place + 1 < positions.Count && await ReadFeedAsync(positions[place]) is ChangesResult.Read { Pieces: var rest })
+        {
+            Require(
+                rest is [var next, ..] && next.Position == positions[place + 1],
+                $"The feed of {database} lacks {positions[place + 1]}."
+            );
+        }
+
+        async Task<ChangesResult?> ReadFeedAsync(ChangePosition after) =>
+            process.IsRunning && process.Node!.Position.Applied.Value >= after.Index
+                ? await process.RequestAsync(node => node.Changes.ReadChangesAsync(database, after, default))
+                : null;
     }
 
     /// <summary>Also reaches a leader that is cut off, or was frozen.</summary>

@@ -14,6 +14,7 @@ internal sealed class ReportWorkload(RandomCluster cluster) : Workload(cluster)
         [
             "CREATE TABLE report_sizes AS SELECT value AS size FROM json_each('[1, 2]')",
             "CREATE TABLE report_items AS SELECT value AS item FROM json_each('[1, 2, 3, 4, 5, 6]')",
+            "CREATE TABLE report_notes(id INTEGER PRIMARY KEY, parent REFERENCES report_notes ON DELETE CASCADE, note)",
             "ANALYZE report_sizes",
             "ANALYZE report_items",
             // A virtual table rules out shared commits and early answers, which most runs must still have.
@@ -31,6 +32,19 @@ internal sealed class ReportWorkload(RandomCluster cluster) : Workload(cluster)
         );
         await SendAsync(
             RandomCluster.Write(database, "DELETE FROM report", "INSERT INTO report SELECT size || item FROM report_sizes, report_items")
+        );
+
+        // Each of these values must come from the entry, not from the connection or the machine.
+        const string Note = "json_array(random(), hex(randomblob(2)), unixepoch('subsec'), last_insert_rowid(), changes())";
+        await SendAsync(
+            RandomCluster.Write(
+                database,
+                $"INSERT INTO report_notes(parent, note) SELECT max(id), {Note} FROM report_notes WHERE parent IS NULL",
+                "DELETE FROM report_notes WHERE random() % 4 = 0"
+            ) with
+            {
+                WithoutForeignKeys = Random.Next(3) == 0,
+            }
         );
     }
 }

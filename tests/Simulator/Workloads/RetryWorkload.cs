@@ -20,19 +20,47 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
 
     private static readonly HttpClient _unused = new();
 
+    /// <summary>TEST succeeds while the gate is open. A step with a question mark runs only if it has, and one with "!" only if not.</summary>
+    private static readonly string[] _shapes =
+    [
+        "TEST;WRITE?",
+        "TEST;WRITE!",
+        "TEST;WRITE",
+        "TEST;BEGIN;WRITE;COMMIT",
+        "TEST;BEGIN?;WRITE?;COMMIT?",
+        "TEST;BEGIN?;WRITE;ROLLBACK",
+        "BEGIN;TEST;WRITE?;COMMIT",
+        "BEGIN;TEST;WRITE;COMMIT",
+        "BEGIN;WRITE;TEST;ROLLBACK!;COMMIT?",
+        "BEGIN;TEST;ROLLBACK?;WRITE;COMMIT",
+        "BEGIN;TEST;COMMIT?;WRITE;ROLLBACK",
+    ];
+
     private readonly string _database = cluster.Random.Pick(RandomCluster.Databases);
     private readonly SimulatedCalls _calls = new(cluster);
 
     // What the clients were told about the row of each branch.
     private readonly Dictionary<(long Number, string Branch), Outcome> _outcomes = [];
 
+    private delegate Task<IReadOnlyList<HranaOutcome>> Attempt(HranaStream stream, HranaRequest request);
+
     public override IReadOnlyList<string> Databases => [_database];
 
     public override IReadOnlyList<string> Schema =>
-        ["CREATE TABLE purse(coins CHECK (coins >= 0))", "INSERT INTO purse VALUES (0)", "CREATE TABLE branches(number, branch)"];
+        [
+            "CREATE TABLE purse(coins CHECK (coins >= 0))",
+            "INSERT INTO purse VALUES (0)",
+            "CREATE TABLE branches(number, branch)",
+            "CREATE TABLE gate AS SELECT 1 AS text",
+        ];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>
-        [RepeatAsync(CallAsync, 0.2, stop), RepeatAsync(SendBatchAsync, 0.2, stop), RepeatAsync(FillOrEmptyAsync, 0.3, stop)];
+        [
+            RepeatAsync(CallAsync, 0.2, stop),
+            RepeatAsync(SendBatchAsync, 0.4, stop),
+            RepeatAsync(RepeatAfterAnswerAsync, 0.4, stop),
+            RepeatAsync(FillOrEmptyAsync, 0.3, stop),
+        ];
 
     public override async Task CheckAsync()
     {
@@ -65,7 +93,7 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
         };
         try
         {
-            await _calls.Connect(_unused).SendAsync(call, TimeSpan.FromSeconds(5), CancellationToken.None);
+            await _calls.Connect(_unused).SendAsync(call, TimeSpan.FromSeconds(Random.Pick(0.4, 5, 5)), CancellationToken.None);
             _outcomes[(number, "call")] = Outcome.Done;
         }
         catch (DistDbException e)
@@ -101,7 +129,7 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
         for (var count = 0; count < 5; count++)
         {
             var outcomes = await _calls.AttemptAsync(Random.Pick(Cluster.Members), process =>
-                ExecuteAsync(process, steps, $"batch-{number}")
+                ExecuteAsync(process, (stream, request) => stream.ExecuteAsync(steps, request), $"batch-{number}")
             );
             if (outcomes is [_, ..] && outcomes.All(outcome => outcome.Failure?.Code is null or "SQLITE_CONSTRAINT"))
             {
@@ -114,8 +142,53 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
         }
     }
 
+    /// <summary>Repeats a batch or script after its final answer, on data with which it takes the other way. That must change nothing.</summary>
+    private async Task RepeatAfterAnswerAsync()
+    {
+        var (number, shape, isOpen) = (Cluster.NextNumber(), Random.Pick(_shapes), Random.Next(2) == 0);
+        var test = Array.IndexOf(shape.Split(';'), "TEST");
+        var script = shape
+            .Replace("TEST", Random.Pick("SELECT json(text) FROM gate", "UPDATE gate SET text = json(text)"))
+            .Replace("WRITE", Insert(number, "repeated"));
+        List<HranaStep> steps =
+        [
+            .. script
+                .Split(';')
+                .Select(sql =>
+                    Step(
+                        sql[^1] switch
+                        {
+                            '?' => new HranaCondition.Ok(test),
+                            '!' => new HranaCondition.Error(test),
+                            _ => null,
+                        },
+                        sql.TrimEnd('?', '!')
+                    )
+                ),
+        ];
+        Attempt attempt = steps.TrueForAll(step => step.Condition is null)
+            ? async (stream, request) => [new(null, await stream.ExecuteSequenceAsync(script, request))]
+            : (stream, request) => stream.ExecuteAsync(steps, request);
+        _outcomes[(number, "repeated")] = Outcome.Unknown;
+        if (await AttemptAsync(isOpen) is [_, ..] outcomes && outcomes.All(outcome => outcome.Failure?.Code is null or "SQLITE_ERROR"))
+        {
+            var found = await Cluster.QueryUntilDoneAsync(_database, $"SELECT 1 FROM branches WHERE number = {number}");
+            _outcomes[(number, "repeated")] = found.Rows.Rows.Count > 0 ? Outcome.Done : Outcome.NotDone;
+            Cluster.Count($"libSQL request, repeated after its {(isOpen ? "success" : "error")}");
+        }
+
+        await AttemptAsync(!isOpen);
+
+        async Task<IReadOnlyList<HranaOutcome>?> AttemptAsync(bool opens)
+        {
+            await SendAsync(RandomCluster.Write(_database, $"UPDATE gate SET text = '{(opens ? "1" : "no JSON")}'"));
+            Cluster.Timeline.AddDetail([], () => ("client", $"{script}, with the gate {(opens ? "open" : "closed")}"));
+            return await ExecuteAsync(await Cluster.DrawProcessAsync(), attempt, $"batch-{number}");
+        }
+    }
+
     /// <returns>No outcomes if the whole request is rejected.</returns>
-    private Task<IReadOnlyList<HranaOutcome>?> ExecuteAsync(SimulatedProcess process, HranaStep[] steps, string key) =>
+    private Task<IReadOnlyList<HranaOutcome>?> ExecuteAsync(SimulatedProcess process, Attempt execute, string key) =>
         process.RequestAsync(async node =>
         {
             using var store = new StreamStore(Cluster.Settings.Replication.Transactions);
@@ -128,7 +201,7 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
             };
             try
             {
-                var outcomes = await stream.ExecuteAsync(steps, request);
+                var outcomes = await execute(stream, request);
                 await stream.SettleAsync(request);
                 return outcomes;
             }

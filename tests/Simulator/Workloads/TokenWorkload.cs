@@ -13,7 +13,15 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
     private Caller? _revoked;
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>
-        [RepeatAsync(LiveAsync, 1, stop), RepeatAsync(() => _revoked is { } caller ? AbuseAsync(caller) : Task.CompletedTask, 0.5, stop)];
+        [
+            RepeatAsync(LiveAsync, 1, stop),
+            RepeatAsync(
+                () =>
+                    _revoked is { } caller ? AbuseAsync(Random.Pick(caller, caller, new(caller.Client, Token: null))) : Task.CompletedTask,
+                0.5,
+                stop
+            ),
+        ];
 
     public override async Task CheckAsync()
     {

@@ -226,7 +226,8 @@ internal abstract class Workload(RandomCluster cluster)
         }
     }
 
-    private static IEnumerable<OfflineWrite> OfflineWritesOf(Outbox outbox, string database) =>
+    /// <summary>The waiting writes and conflicts of a database, in their order.</summary>
+    protected static IEnumerable<OfflineWrite> OfflineWritesOf(Outbox outbox, string database) =>
         outbox.List(name => name == database, withOrphans: true).SelectMany(queue => queue.Writes);
 
     /// <summary>A session of <see cref="NumberedId"/>s.</summary>
