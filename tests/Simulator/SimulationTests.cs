@@ -26,6 +26,11 @@ public sealed class SimulationTests
             "late copy of a numbered write: Conflict",
             "changes followed",
             "shop: feed compared",
+            "transaction with a key: Done",
+            "conflict: Busy",
+            "ticket, repeated",
+            "sale: discarded",
+            "libSQL request, repeated after its error",
         ];
 
         // Each change of the node or the faults gives a seed another run, and the first few may all lack a rare success.
