@@ -60,8 +60,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     // The key for the commit of a transaction that has begun in the current request; otherwise null.
     private string? _commitKey;
 
-    // Whether a statement of that transaction has failed or was skipped, or its end has a condition. If it then commits nothing, another
-    // attempt still could.
+    // Whether a statement of that transaction has failed or was skipped, or its ROLLBACK has a condition. If it then commits nothing,
+    // another attempt still could.
     private bool _mayDiffer;
 
     // Whether another attempt may be outside of the open transaction by now: its end was skipped, or its BEGIN has a condition.
@@ -104,8 +104,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     {
         if (Unused.IsFenceDue && _transaction is not null && (_commitKey is not null || _mayBeOutside))
         {
-            // Its COMMIT was skipped. It may have the write lock, for which the fence would wait.
-            Lose(_ended, isReported: true);
+            // Its end was skipped, or its BEGIN has a condition. It may have the write lock, for which the fence would wait.
+            Lose(_ended, isReported: _mayDiffer);
         }
 
         return Unused.EndAsync(request);
@@ -296,9 +296,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             var next = request.At(outcomes.Count) with { HasMore = outcomes.Count < steps.Count - 1 };
             var (wasOpen, isOptional) = (!IsAutocommit, request.Key is not null && step.Condition is not null);
 
-            // An attempt that skips this end would commit the later writes with the transaction's key.
-            _mayDiffer |=
-                wasOpen && isOptional && EndsTransaction(new(step.Statement.Statement.Sql)) && !IsFollowedByRollbackOnly(outcomes.Count);
+            // An attempt that skips this rollback could commit the transaction.
+            _mayDiffer |= isOptional && TransactionControl.Parse(step.Statement.Statement.Sql)?.Verb == TransactionVerb.Rollback;
             outcomes.Add(holds ? await ExecuteAsync(step.Statement, next) : default);
             _mayBeOutside |= !wasOpen && !IsAutocommit && isOptional;
             if (!holds && request.Key is not null)
@@ -309,10 +308,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         return outcomes;
-
-        // libSQL's clients end each batch so. Those that only read need no fence.
-        bool IsFollowedByRollbackOnly(int position) =>
-            position == steps.Count - 2 && TransactionControl.Parse(steps[^1].Statement.Statement.Sql)?.Verb == TransactionVerb.Rollback;
     }
 
     /// <summary>Executes the statements of a text up to the first that fails.</summary>
@@ -698,6 +693,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, unsettled);
         }
 
+        Unused.Begin(request.Access.Role >= TokenRole.Write ? _commitKey : null);
         var transaction = backend.OpenTransaction(
             new()
             {

@@ -166,6 +166,8 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [InlineData("skipped_read_only", "BEGIN TRANSACTION READONLY;TEST;COMMIT?;WRITE", false, "0")]
     [InlineData("optional_rollback", "BEGIN IMMEDIATE;TEST;ROLLBACK?;WRITE;COMMIT", true, "1")]
     [InlineData("optional_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;COMMIT", true, "1")]
+    [InlineData("optional_last_rollback", "BEGIN IMMEDIATE;WRITE;TEST;ROLLBACK?;COMMIT", true, "0")]
+    [InlineData("second_begin", "BEGIN IMMEDIATE;INSERT OR ROLLBACK INTO valid SELECT text FROM input;BEGIN;WRITE;COMMIT", false, "1")]
     [InlineData("optional_begin", "TEST;BEGIN IMMEDIATE?;WRITE;ROLLBACK", true, "0")]
     public async Task Attempt_whose_transaction_has_other_bounds_changes_nothing(
         string database,
@@ -177,6 +179,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         var stream = await OpenAsync(database);
         var other = new HranaClient(api.Cluster.Master, database);
         await ExecuteAsync(other, "CREATE TABLE input AS SELECT '' AS text");
+        await ExecuteAsync(other, "CREATE TABLE valid(text CHECK (json_valid(text)))");
         var passed = new { type = "ok", step = Array.IndexOf(batch.Split(';'), "TEST") };
         var steps = batch
             .Replace("TEST", "SELECT json(text) FROM input")
