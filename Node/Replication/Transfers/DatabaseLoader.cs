@@ -182,7 +182,7 @@ internal sealed class DatabaseLoader(
             var reportsDue = runtime.Time.DeadlineAfter(_reportWaitMax);
             while (load.Replaces && databases.Missing.Contains(load.Name) && mayBeAtPeer(load.Name) && !reportsDue.HasPassed)
             {
-                await Task.Delay(resendInterval, runtime.Time, cancellationToken);
+                await Task.Delay(resendInterval, runtime.Time, beforeLoad);
             }
 
             // A master that is only catching up must not discard the keys, or repeated writes would be executed again.
