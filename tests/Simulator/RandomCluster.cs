@@ -131,7 +131,7 @@ internal sealed class RandomCluster : SimulatedCluster
     public Task PauseAsync(double secondsMax) => Loop.DelayAsync(Loop.Draw(TimeSpan.FromSeconds(secondsMax)));
 
     /// <summary>Lets a client wait for a random time, or until the next <see cref="RushAsync"/>.</summary>
-    /// <param name="secondsMax">The limit just after a rush. It grows from there, because a long wait for a repair needs few requests.</param>
+    /// <param name="secondsMax">The limit just after a rush. It grows from there, because a long wait needs few requests.</param>
     public async Task RestAsync(double secondsMax)
     {
         secondsMax = Math.Min(5, secondsMax * (Settings.PauseFactor + (Loop.Now - _rushedAt).TotalSeconds));

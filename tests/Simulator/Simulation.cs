@@ -193,7 +193,7 @@ internal sealed class Simulation
         await RecoverAsync();
     }
 
-    /// <summary>All nodes lose each other and fill their outboxes. While they submit them, some lose their power or their answers.</summary>
+    /// <summary>All nodes lose each other and fill their outboxes. While they submit them, some lose power or answers.</summary>
     private async Task WorkOfflineAsync()
     {
         Announce("A round without a majority begins.");

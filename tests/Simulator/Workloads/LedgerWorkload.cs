@@ -17,6 +17,7 @@ internal sealed class LedgerWorkload : Workload
 
     // Numbers that must be in this order, as far as they are there.
     private readonly List<List<long>> _sequences = [];
+    private readonly HashSet<long> _passed = [];
 
     // For each node, the offline writes that it has acknowledged.
     private readonly Dictionary<int, List<long>> _offline = [];
@@ -65,7 +66,7 @@ internal sealed class LedgerWorkload : Workload
             RequireCount(outcome, counts.GetValueOrDefault(number), $"{number} in {_database}");
         }
 
-        foreach (var sequence in _sequences)
+        foreach (var sequence in _sequences.Select(numbers => numbers.Except(_passed).ToList()))
         {
             Require(
                 sequence.Intersect(rows).SequenceEqual(rows.Intersect(sequence)),
@@ -169,18 +170,25 @@ internal sealed class LedgerWorkload : Workload
     /// <summary>Checks that an offline write has a reason to be a conflict, and decides whether the operator retries it.</summary>
     private bool Retries(OfflineWrite write)
     {
+        var sql = write.Command.Statements[0].Sql;
+        var number = long.Parse(sql.Split('(', ')')[1], CultureInfo.InvariantCulture);
+        if (Cluster.Settings.Replication.Offline.ContinuesAfterConflict && sql.Contains("ledger", StringComparison.Ordinal))
+        {
+            // Later writes pass it, as that option says.
+            _passed.Add(number);
+        }
+
         if (IsAccidental(write))
         {
             return true;
         }
 
         // A write that ran on a file with a second canary has told its client of a row that the cluster does not have.
-        var sql = write.Command.Statements[0].Sql;
         var sawDamage = write.Command.Statements is [_, { Sql: FileDamage.Touch, ChangedRowsMin: > 1 }];
         Require(sawDamage || sql.Contains("names", StringComparison.Ordinal), $"The offline write {sql} is a conflict: {write.Conflict}");
         if (sawDamage)
         {
-            _outcomes[long.Parse(sql.Split('(', ')')[1], CultureInfo.InvariantCulture)] = Outcome.Unknown;
+            _outcomes[number] = Outcome.Unknown;
         }
 
         Cluster.Count("offline conflict");

@@ -20,7 +20,7 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
 
     private static readonly HttpClient _unused = new();
 
-    /// <summary>TEST succeeds while the gate is open. A step with a question mark runs only if it has, and one with "!" only if not.</summary>
+    /// <summary>TEST succeeds while the gate is open. A step with "?" runs only if it has, and one with "!" only if not.</summary>
     private static readonly string[] _shapes =
     [
         "TEST;WRITE?",
@@ -142,7 +142,7 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
         }
     }
 
-    /// <summary>Repeats a batch or script after its final answer, on data with which it takes the other way. That must change nothing.</summary>
+    /// <summary>Repeats a batch or script after its final answer, on data that leads the other way. That must change nothing.</summary>
     private async Task RepeatAfterAnswerAsync()
     {
         var (number, shape, isOpen) = (Cluster.NextNumber(), Random.Pick(_shapes), Random.Next(2) == 0);

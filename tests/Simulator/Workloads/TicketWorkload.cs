@@ -45,7 +45,7 @@ internal sealed class TicketWorkload : Workload
             RequireCount(ticket.IsLost ? Outcome.Unknown : ticket.Outcome, stamps[ticket.Number].Count(), $"the ticket {ticket.Number}");
             Require(
                 ticket.IsLost || stamps[ticket.Number].Union(ticket.Stamps).Count() <= 1,
-                $"The ticket {ticket.Number} has {stamps[ticket.Number].FirstOrDefault()}, but was sold with {string.Join(", ", ticket.Stamps)}."
+                $"The ticket {ticket.Number} has {stamps[ticket.Number].FirstOrDefault()}, not {string.Join(", ", ticket.Stamps)}."
             );
         }
     }
@@ -121,7 +121,7 @@ internal sealed class TicketWorkload : Workload
         public bool IsLost { get; set; }
 
         /// <summary>
-        /// Whether an attempt had no result. If that was executed, a tentative repetition has another stamp, and rightly becomes a conflict.
+        /// Whether an attempt had no result. If that was executed, a tentative repetition has another stamp, and becomes a conflict.
         /// </summary>
         public bool HasTwin { get; set; }
 

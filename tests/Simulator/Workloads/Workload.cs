@@ -127,8 +127,8 @@ internal abstract class Workload(RandomCluster cluster)
     }
 
     /// <summary>
-    /// Whether an offline write is a conflict through no fault of its own. An operator may have cancelled its submission. That may also have
-    /// hit an injected bug, whose code the outbox does not store, or a damaged file for which no majority had a better one yet.
+    /// Whether an offline write is a conflict through no fault of its own. An operator may have cancelled its submission. That may
+    /// also have hit an injected bug, whose code the outbox does not store, or a damaged file for which no majority had a better one yet.
     /// </summary>
     protected bool IsAccidental(OfflineWrite write) =>
         write.Conflict!.Failure is var failure
