@@ -59,10 +59,10 @@ internal sealed class MessageChecker(
         {
             _led[message.Term] = LogIndex.Max(own, _led.GetValueOrDefault(message.Term));
         }
-        else if (message is AppendEntries { Entries: [.., var sent] } && synced is null)
+        else if (message is AppendEntries sent && synced is null)
         {
-            // The log of a leader that is stopping is not watched.
-            _led[message.Term] = LogIndex.Max(sent.Index, _led.GetValueOrDefault(message.Term));
+            // The log of a leader that is stopping is not watched. It may only now sync an entry that it has sent before.
+            _led[message.Term] = LogIndex.Max(new(sent.PrevLogIndex.Value + sent.Entries.Count), _led.GetValueOrDefault(message.Term));
         }
 
         switch (message)
