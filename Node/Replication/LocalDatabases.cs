@@ -31,6 +31,9 @@ internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied
     public IEnumerable<KeyValuePair<string, DatabaseMove>> UnfinishedMoves =>
         applied.Rules.Moves.Where(move => databases.Names.Contains(move.Key)).OrderBy(move => move.Key, StringComparer.Ordinal);
 
+    /// <summary>The names of the databases that have moved to another cluster, and have left only their address here.</summary>
+    public IEnumerable<string> MovedNames => applied.Rules.Moves.Keys.Where(name => !databases.Names.Contains(name));
+
     /// <summary>Whether a database is one of the <see cref="Names"/>.</summary>
     public bool Contains(string database) => !DatabaseName.IsStaging(database) && databases.Names.Contains(database);
 

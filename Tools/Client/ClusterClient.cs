@@ -232,20 +232,27 @@ internal sealed class ClusterClient : IDisposable
     /// <param name="names">Patterns with <c>*</c> and <c>?</c>, separated by commas.</param>
     /// <param name="hasDetails">Whether to get their schemas, which opens each of them on the node.</param>
     /// <exception cref="NodeException">The node did not respond, or the response is invalid.</exception>
-    public async Task<List<DatabaseAnswer>> GetDatabasesAsync(Uri node, string names, bool hasDetails, CancellationToken cancellation)
+    public async Task<List<DatabaseAnswer>> GetDatabasesAsync(Uri node, string names, bool hasDetails, CancellationToken cancellation) =>
+        [.. (await GetCatalogAsync(node, names, hasDetails, cancellation)).Databases];
+
+    /// <summary>Like <see cref="GetDatabasesAsync"/>, but returns all pages as one, with the databases that have moved.</summary>
+    public async Task<DatabasesAnswer> GetCatalogAsync(Uri node, string names, bool hasDetails, CancellationToken cancellation)
     {
         List<DatabaseAnswer> all = [];
-        for (string? after = ""; after is not null; )
+        for (var after = ""; ; )
         {
             var path =
                 $"/databases?names={Uri.EscapeDataString(names)}&details={(hasDetails ? "true" : "false")}"
                 + $"&after={Uri.EscapeDataString(after)}";
             var page = await GetAsync(node, path, ApiJsonContext.Default.DatabasesAnswer, cancellation);
             all.AddRange(page.Databases);
+            if (page.Next is null)
+            {
+                return page with { Databases = all };
+            }
+
             after = page.Next;
         }
-
-        return all;
     }
 
     /// <summary>Streams a backup of one or all databases. The timeout applies to the first byte, and then between bytes.</summary>

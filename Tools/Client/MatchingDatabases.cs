@@ -29,6 +29,9 @@ internal sealed class MatchingDatabases
         _provider = cluster.CreateProviderCluster(retryTime);
     }
 
+    /// <summary>The matching databases that had moved to another cluster at the last listing.</summary>
+    public IReadOnlyList<string> Moved { get; private set; } = [];
+
     /// <summary>Creates the option for the pattern.</summary>
     /// <param name="purpose">What the command does, such as "Migrate".</param>
     public static Option<string> CreateOption(string purpose) =>
@@ -49,8 +52,16 @@ internal sealed class MatchingDatabases
 
     /// <summary>Lists the matching databases that the token may use, by name, without their tables.</summary>
     /// <exception cref="NodeException">The request failed.</exception>
-    public Task<List<DatabaseAnswer>> ListAsync(CancellationToken cancellation) =>
-        _cluster.SendAsync(node => ReadListAsync(node, _pattern, cancellation), cancellation, _provider.RetryTimeMax);
+    public async Task<List<DatabaseAnswer>> ListAsync(CancellationToken cancellation)
+    {
+        var catalog = await _cluster.SendAsync(
+            node => _cluster.Client.GetCatalogAsync(node, _pattern, hasDetails: false, cancellation),
+            cancellation,
+            _provider.RetryTimeMax
+        );
+        Moved = catalog.Moved ?? [];
+        return [.. catalog.Databases.Where(database => database.Name != DatabaseName.HistoryQuery.Value)];
+    }
 
     /// <inheritdoc cref="ListAsync"/>
     /// <exception cref="ToolException">There is none, which is more likely a mistake than an empty job.</exception>
@@ -78,10 +89,8 @@ internal sealed class MatchingDatabases
     public async Task<bool> IsDroppedAsync(string database, DistDbException failure, CancellationToken cancellation) =>
         failure.Code == "no_such_database"
         // A token for some databases loses the dropped one, and the node then does not reveal whether it exists.
-        || (failure is { Code: "forbidden", Server: { } node } && await ReadListAsync(node, database, cancellation) is []);
-
-    private async Task<List<DatabaseAnswer>> ReadListAsync(Uri node, string pattern, CancellationToken cancellation) =>
-        (await _cluster.Client.GetDatabasesAsync(node, pattern, hasDetails: false, cancellation)).FindAll(database =>
-            database.Name != DatabaseName.HistoryQuery.Value
+        || (
+            failure is { Code: "forbidden", Server: { } node }
+            && await _cluster.Client.GetDatabasesAsync(node, database, hasDetails: false, cancellation) is []
         );
 }

@@ -50,7 +50,7 @@ internal sealed class DatabaseCatalog(
         var deadline = timeouts.NewDeadline();
         var index = position.Acknowledged;
         List<DatabaseAnswer> databases = [];
-        var matching = local.Names.Where(name => access.MayUse(name) && selection.Matches(name)).Order(StringComparer.Ordinal).ToList();
+        var matching = Select(local.Names);
         var names = matching.SkipWhile(name => string.CompareOrdinal(name, selection.After) <= 0).Take(selection.Limit).ToList();
         var next = names is [.., var last] && last != matching[^1] ? last : null;
         var share = deadline;
@@ -80,7 +80,13 @@ internal sealed class DatabaseCatalog(
             }
         }
 
-        return new(databases, matching.Count, next, index.Value, topology.Self.Value);
+        return new(databases, matching.Count, next, index.Value, topology.Self.Value)
+        {
+            Moved = next is null && Select(local.MovedNames) is [_, ..] moved ? moved : null,
+        };
+
+        List<string> Select(IEnumerable<string> all) =>
+            [.. all.Where(name => access.MayUse(name) && selection.Matches(name)).Order(StringComparer.Ordinal)];
 
         // Returns null if the database was dropped in the meantime.
         async Task<List<TableAnswer>?> ReadTablesAsync(string database)

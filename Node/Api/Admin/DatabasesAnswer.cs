@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace DistDb.Node.Api.Admin;
 
 /// <summary>The response of <c>GET /databases</c>.</summary>
@@ -6,7 +8,12 @@ namespace DistDb.Node.Api.Admin;
 /// <param name="Next">The value of <c>after</c> for the next page; null on the last one.</param>
 /// <param name="Index">The log index that the response reflects at least.</param>
 /// <param name="Node">The node that responds.</param>
-internal sealed record DatabasesAnswer(IReadOnlyList<DatabaseAnswer> Databases, int Total, string? Next, long Index, int Node);
+internal sealed record DatabasesAnswer(IReadOnlyList<DatabaseAnswer> Databases, int Total, string? Next, long Index, int Node)
+{
+    /// <summary>On the last page, the selected databases that have moved to another cluster, by name; null if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<string>? Moved { get; init; }
+}
 
 /// <summary>A database and its schema.</summary>
 /// <param name="Name">Its name, in lower case.</param>
