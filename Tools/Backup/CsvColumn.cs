@@ -7,7 +7,8 @@ namespace DistDb.Tools.Backup;
 /// <param name="Type">The declared type; empty for none.</param>
 /// <param name="IsNotNull">Whether the column is NOT NULL.</param>
 /// <param name="IsExact">Whether the column stores values without conversion, like ANY in a STRICT table.</param>
-internal sealed record CsvTarget(string Type, bool IsNotNull, bool IsExact);
+/// <param name="IsGenerated">Whether the table computes the column, so that the file's values are not stored.</param>
+internal sealed record CsvTarget(string Type, bool IsNotNull, bool IsExact, bool IsGenerated);
 
 /// <summary>
 /// A column of a CSV file. CSV has no types: the target table's declaration determines the type. For a new table, the type is inferred from

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Tools.Client;
@@ -12,6 +13,9 @@ namespace DistDb.Tools.Backup;
 internal sealed class CsvImport(ClusterConnection cluster, string database, string table, string path, char separator)
 {
     private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(30);
+
+    /// <summary>Enough to find a rejected row among some millions.</summary>
+    private static readonly TimeSpan _searchTimeMax = TimeSpan.FromMinutes(1);
 
     private string DraftName { get; } = $"{table}_import_{Guid.NewGuid().ToString("n")[..8]}";
 
@@ -43,13 +47,10 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         try
         {
             var count = await SendRowsAsync(connection, columns, onProgress, cancellation);
-            var names = string.Join(", ", columns.Select(c => SqlName.Quote(c.Name)));
-            var target = SqlName.Quote(table);
-            await connection.ExecuteAsync(
+            await (
                 isNew
-                    ? $"ALTER TABLE {Draft} RENAME TO {target}"
-                    : $"INSERT INTO {target} ({names}) SELECT {names} FROM {Draft} ORDER BY rowid; DROP TABLE {Draft}",
-                cancellation
+                    ? connection.ExecuteAsync($"ALTER TABLE {Draft} RENAME TO {SqlName.Quote(table)}", cancellation)
+                    : MoveRowsAsync(connection, columns, count, cancellation)
             );
             return count;
         }
@@ -58,12 +59,90 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             await DropDraftAsync(connection, e);
             if (e is DistDbException { Code: "constraint" or "sql_error" })
             {
-                var advice = $"Nothing was imported; correct the rows of {path}, or the table \"{table}\".";
-                throw new ToolException($"{e.Message.TrimEnd('.')}. {advice}", ExitCode.Failure);
+                throw Rejected(e.Message);
             }
 
             throw;
         }
+    }
+
+    private ToolException Rejected(string reason) =>
+        new($"{reason.TrimEnd('.')}. Nothing was imported; correct the rows of {path}, or the table \"{table}\".", ExitCode.Failure);
+
+    /// <summary>Moves the rows from the temporary table to the existing one.</summary>
+    /// <exception cref="ToolException">The table has rejected a row.</exception>
+    private async Task MoveRowsAsync(DistDbConnection connection, List<CsvColumn> columns, long count, CancellationToken cancellation)
+    {
+        var names = string.Join(", ", columns.Where(c => !c.Target!.IsGenerated).Select(c => SqlName.Quote(c.Name)));
+        var insert = $"INSERT INTO {SqlName.Quote(table)} ({names}) SELECT {names} FROM {Draft} ORDER BY _rowid_";
+        try
+        {
+            await connection.ExecuteAsync($"{insert}; DROP TABLE {Draft}", cancellation);
+        }
+        catch (DistDbException e) when (e.Code is "constraint" or "sql_error")
+        {
+            if (await FindRejectedAsync(connection, insert, count, e, cancellation) is { } position)
+            {
+                throw Rejected(FormattableString.Invariant($"line {FindLine(position)}: {e.Message}"));
+            }
+
+            throw;
+        }
+    }
+
+    /// <summary>SQLite's error names no row, so this finds the shortest beginning of the file that has the same error.</summary>
+    /// <returns>The position of its last row, from 0; null if no row is to blame alone, as with a deferred foreign key.</returns>
+    private async Task<long?> FindRejectedAsync(
+        DistDbConnection connection,
+        string insert,
+        long count,
+        DistDbException rejection,
+        CancellationToken cancellation
+    )
+    {
+        // A row may refer to a later one of the file, and would then fail without it.
+        const string SelfSql = """SELECT 1 FROM pragma_foreign_key_list(?1) WHERE "table" = ?1 COLLATE NOCASE""";
+        var isOfParent = rejection.SqliteExtendedErrorCode == SQLitePCL.raw.SQLITE_CONSTRAINT_FOREIGNKEY;
+        if (isOfParent && (await connection.QueryAsync(SelfSql, cancellation, table)).Rows.Count > 0)
+        {
+            return null;
+        }
+
+        // Each attempt keeps other writers waiting.
+        var (accepted, rejected, watch) = (-1L, count + 1, Stopwatch.StartNew());
+        while (rejected - accepted > 1 && watch.Elapsed < _searchTimeMax)
+        {
+            var length = accepted + ((rejected - accepted) / 2);
+            await using var transaction = connection.BeginTransaction(
+                new DistDbTransactionOptions { Mode = DistDbTransactionMode.Immediate }
+            );
+            try
+            {
+                await connection.ExecuteAsync(FormattableString.Invariant($"{insert} LIMIT {length}"), cancellation);
+                accepted = length;
+            }
+            catch (DistDbException e) when (e.Code is "constraint" or "sql_error")
+            {
+                (accepted, rejected) =
+                    e.SqliteExtendedErrorCode == rejection.SqliteExtendedErrorCode ? (accepted, length) : (length, rejected);
+            }
+        }
+
+        return rejected - accepted == 1 && accepted >= 0 && accepted < count ? accepted : null;
+    }
+
+    /// <summary>The line, from 1, on which the row at a position begins.</summary>
+    private int FindLine(long position)
+    {
+        using var text = Utf8Text.Open(path);
+        var reader = new CsvReader(text, separator);
+        _ = ReadHeader(reader);
+        for (var count = 0L; count <= position; count++)
+        {
+            _ = reader.Read();
+        }
+
+        return reader.Line;
     }
 
     /// <summary>Drops the temporary table after a failure. If this fails too, the error reports both failures.</summary>
@@ -194,7 +273,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     {
         const string Sql = """
             SELECT info.name, info.type, info."notnull",
-                (SELECT max(strict) FROM pragma_table_list WHERE schema = 'main' AND name = ?1 COLLATE NOCASE)
+                (SELECT max(strict) FROM pragma_table_list WHERE schema = 'main' AND name = ?1 COLLATE NOCASE), info.hidden > 1
             FROM pragma_table_xinfo(?1) AS info
             """;
         var answer = await connection.QueryAsync(Sql, cancellation, table);
@@ -212,7 +291,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
                 );
             var type = row[1].Text;
             var isExact = row[3] == SqlValue.From(1) && type.Equals("ANY", StringComparison.OrdinalIgnoreCase);
-            column.Target = new(type, IsNotNull: row[2].Integer != 0, isExact);
+            column.Target = new(type, IsNotNull: row[2].Integer != 0, isExact, IsGenerated: row[4].Integer != 0);
         }
 
         return true;

@@ -123,7 +123,35 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         var result = await RunAsync("a\n1\n1\n");
 
         var advice = $"Nothing was imported; correct the rows of {Path.Combine(_folder.FullName, "data.csv")}, or the table \"{_table}\".";
-        result.Error.TrimEnd().Should().Be($"distdb: UNIQUE constraint failed: {_table}.a. {advice}");
+        result.Error.TrimEnd().Should().Be($"distdb: line 3: UNIQUE constraint failed: {_table}.a. {advice}");
+    }
+
+    [Theory]
+    [InlineData("a NOT NULL, b", ",1\n2,2", "line 2: NOT NULL")]
+    [InlineData("a CHECK (a < 3), b", "1,\"two\nlines\"\n\n2,x\n3,x\n4,x", "line 6: CHECK")]
+    [InlineData("a UNIQUE ON CONFLICT ROLLBACK, b", "1,1\n2,1\n1,1\n3,1", "line 4: UNIQUE")]
+    [InlineData("a INTEGER PRIMARY KEY, b", "1,1\nx,1", "line 3: datatype mismatch")]
+    [InlineData("a PRIMARY KEY, b REFERENCES SELF", "1,3\n2,3\n3,3\n3,1", "line 5: UNIQUE")]
+    [InlineData("a PRIMARY KEY, b REFERENCES SELF", "1,2\n2,9", "FOREIGN KEY")]
+    public async Task A_rejected_row_is_named_by_its_line_if_that_is_certain(string columns, string rows, string error)
+    {
+        (await Node.ExecAsync($"CREATE TABLE {_table} ({columns.Replace("SELF", _table)})")).IsOk.Should().BeTrue();
+
+        (await RunAsync($"a,b\n{rows}\n")).Error.Should().StartWith($"distdb: {error}");
+
+        (await RowsAsync()).Should().Be("[]");
+    }
+
+    [Fact]
+    public async Task Generated_columns_of_an_export_are_computed_again()
+    {
+        (await Node.ExecAsync($"CREATE TABLE {_table} (a INTEGER, b AS (a*2), c AS (a*3) STORED)")).IsOk.Should().BeTrue();
+        (await Node.ExecAsync($"INSERT INTO {_table} VALUES (2)")).IsOk.Should().BeTrue();
+        await ExportAsync("main");
+
+        (await RunAsync(csv: null)).Error.Should().BeEmpty();
+
+        (await RowsAsync()).Should().Be("[[2,4,6],[2,4,6]]");
     }
 
     [Theory]
