@@ -120,6 +120,7 @@ internal static class ImportTool
                     );
                 }
 
+                RequireTable(made, path);
                 await new Upload(settings, parsed.InvocationConfiguration, parsed.GetValue(replace)).SendAsync(
                     parsed.GetValue(database)!,
                     made,
@@ -129,6 +130,24 @@ internal static class ImportTool
             }
         );
         return command;
+    }
+
+    /// <summary>A failed download or dump leaves an empty file, which SQLite takes for a database. It must not replace a real one.</summary>
+    /// <param name="made">The database that would be sent.</param>
+    /// <param name="path">The user's file.</param>
+    private static void RequireTable(string made, string path)
+    {
+        using var connection = PlainSqlite.Open(made);
+        if (
+            PlainSqlite.Texts(connection, @"SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'")
+            is []
+        )
+        {
+            throw new ToolException(
+                $"{path} has no table, so it may be incomplete. Nothing was imported; for an empty database, use CREATE DATABASE.",
+                ExitCode.Failure
+            );
+        }
     }
 
     private static char ParseSeparator(ArgumentResult result)

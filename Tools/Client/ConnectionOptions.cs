@@ -109,7 +109,17 @@ internal sealed class ConnectionOptions
     {
         if (Uri.TryCreate(text, UriKind.Absolute, out var url) && (url.Scheme == Uri.UriSchemeHttp || url.Scheme == Uri.UriSchemeHttps))
         {
-            return url;
+            if (url.PathAndQuery == "/")
+            {
+                return url;
+            }
+
+            // libSQL's clients name their database in the path. If that were ignored, the command would change "main".
+            result.AddError(
+                $"'{text}' has a path, which a node's address cannot have. Use {url.GetLeftPart(UriPartial.Authority)}, and name the "
+                    + "database separately, such as with --database."
+            );
+            return null;
         }
 
         result.AddError($"'{text}' is not a valid node address. Example: http://127.0.0.1:8080");
