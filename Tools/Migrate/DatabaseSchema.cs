@@ -23,6 +23,9 @@ internal sealed class DatabaseSchema
         Digest = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', _definitions.Values))));
     }
 
+    /// <summary>Whether it has no objects.</summary>
+    public bool IsEmpty => _definitions.Count == 0;
+
     /// <summary>Is the same for equal schemas.</summary>
     public string Digest { get; }
 

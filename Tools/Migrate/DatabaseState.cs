@@ -21,8 +21,11 @@ internal sealed class DatabaseState(DatabaseAnswer database)
     /// <summary>Its schema, if the run compares schemas.</summary>
     public DatabaseSchema? Schema { get; set; }
 
-    /// <summary>Whether this run has applied a file to it, or has rehearsed its pending files with success.</summary>
+    /// <summary>Whether this run has applied a file or a baseline to it, or has rehearsed its pending files with success.</summary>
     public bool HasSucceeded { get; set; }
+
+    /// <summary>The tables that its rehearsal has dropped, or left with fewer rows.</summary>
+    public IReadOnlyList<TableLoss> Losses { get; set; } = [];
 
     /// <summary>Whether it was dropped during the run.</summary>
     public bool IsDropped { get; set; }

@@ -18,8 +18,16 @@ internal static class MigrateTool
         var folder = new Argument<string>("folder") { Description = "Folder with numbered SQL files, such as 0001_users.sql" };
         var pattern = MatchingDatabases.CreateOption("Migrate");
         pattern.Required = true;
-        var check = new Option<bool>("--check") { Description = "Rehearse the pending files, and list the databases that would fail" };
+        var check = new Option<bool>("--check")
+        {
+            Description = "Rehearse the pending files, and list failures and tables that would lose rows",
+        };
         var status = new Option<bool>("--status") { Description = "Group the databases by version, and show schemas that differ" };
+        var baseline = new Option<long?>("--baseline")
+        {
+            Description = "Only record the files up to this number as applied: after another tool, or after you have squashed them",
+            HelpName = "number",
+        };
         var keepGoing = new Option<bool>("--keep-going") { Description = "Migrate the other databases after one has failed" };
 
         // Enough for many writes to share each sync of the log. A node writes to at most 64 databases at a time, also for applications.
@@ -43,14 +51,15 @@ internal static class MigrateTool
             pattern,
             check,
             status,
+            baseline,
             keepGoing,
             parallel,
         };
         command.Validators.Add(result =>
         {
-            if (result.GetValue(check) && result.GetValue(status))
+            if (new[] { result.GetValue(check), result.GetValue(status), result.GetResult(baseline) is not null }.Count(isSet => isSet) > 1)
             {
-                result.AddError("Use either --check or --status.");
+                result.AddError("Use only one of --check, --status and --baseline.");
             }
         });
         connection.AddTo(command);
@@ -62,12 +71,14 @@ internal static class MigrateTool
                 var mode =
                     parsed.GetValue(check) ? MigrationMode.Check
                     : parsed.GetValue(status) ? MigrationMode.Status
+                    : parsed.GetValue(baseline) is not null ? MigrationMode.Baseline
                     : MigrationMode.Apply;
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var databases = new MatchingDatabases(cluster, parsed.GetValue(pattern)!, settings.TimeoutOr(_fileTimeout), _retryTime);
                 var run = new MigrationRun(databases, files, mode, console.Error)
                 {
                     Parallelism = parsed.GetValue(parallel),
+                    BaselineNumber = parsed.GetValue(baseline),
                     KeepsGoing = parsed.GetValue(keepGoing),
                 };
                 try

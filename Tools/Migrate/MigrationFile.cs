@@ -5,33 +5,28 @@ using DistDb.Data.Core;
 
 namespace DistDb.Tools.Migrate;
 
-/// <summary>A statement of a migration.</summary>
-/// <param name="Statement">What is sent.</param>
-/// <param name="Line">The line of the file on which it begins, from 1; null if the tool has added it.</param>
-internal sealed record MigrationStatement(BoundStatement Statement, int? Line = null);
-
 /// <summary>A numbered SQL file, prepared to run as one transaction.</summary>
 internal sealed class MigrationFile
 {
-    /// <summary>Drizzle ends a statement here, also without a semicolon.</summary>
-    private const string Breakpoint = "--> statement-breakpoint";
-
     private readonly List<MigrationStatement> _statements = [];
     private readonly List<MigrationStatement> _resets = [];
 
     /// <param name="number">The number at the beginning of its name.</param>
     /// <param name="name">Its path within the folder.</param>
     /// <param name="text">Its content.</param>
+    /// <param name="isOfDrizzle">Whether its folder has Drizzle's journal.</param>
     /// <exception cref="ToolException">The file cannot run as one transaction.</exception>
-    public MigrationFile(long number, string name, string text)
+    public MigrationFile(long number, string name, string text, bool isOfDrizzle = false)
     {
         // Git changes line endings between systems. That must not count as a change of the file.
         var checksum = SHA256.HashData(Encoding.UTF8.GetBytes(text.Replace("\r\n", "\n", StringComparison.Ordinal)));
         Record = new(number, name, Convert.ToHexStringLower(checksum));
         int? begin = null;
-        foreach (var (sql, line) in Split(text))
+        var expectsKeys = true;
+        isOfDrizzle |= text.Contains(MigrationSections.Breakpoint, StringComparison.Ordinal);
+        foreach (var (sql, line) in MigrationSections.ReadUp(text, Refuse))
         {
-            var statement = new BoundStatement(sql, []);
+            var statement = MigrationStatement.WithUnambiguousNames(new(sql, []), isStrict: isOfDrizzle);
             switch (statement)
             {
                 // EF Core's scripts have several transactions, which become one.
@@ -45,11 +40,15 @@ internal sealed class MigrationFile
                     throw Refuse(line, "A file is one transaction, so it cannot use ROLLBACK or savepoints. Remove the statement.");
                 case { Pragma: { Name: Pragma.ForeignKeys, Argument: not null, IsOn: true } }:
                     // Foreign keys stay off until the end of a transaction. A database without them would reject the statement.
+                    expectsKeys = true;
                     break;
                 case var _ when ParameterNames.Find(sql).Count > 0:
                     throw Refuse(line, "The statement has a parameter. Write the value in its place.");
                 default:
-                    Add(statement, line);
+                    expectsKeys &= statement.Pragma is not { Name: Pragma.ForeignKeys, Argument: not null };
+                    TurnsForeignKeysOff |= !expectsKeys;
+                    _statements.Add(new(statement, line) { ExpectsForeignKeys = expectsKeys });
+                    AddReset(statement);
                     break;
             }
         }
@@ -73,24 +72,7 @@ internal sealed class MigrationFile
     public IReadOnlyList<MigrationStatement> Resets => _resets;
 
     /// <summary>Whether it has <c>PRAGMA foreign_keys = OFF</c>, as the rebuild of a table needs.</summary>
-    public bool TurnsForeignKeysOff { get; private set; }
-
-    private static IEnumerable<ScriptStatement> Split(string text)
-    {
-        var splitter = new StatementSplitter();
-        foreach (var part in text.Split(Breakpoint))
-        {
-            foreach (var statement in splitter.Add(part))
-            {
-                yield return statement;
-            }
-
-            if (splitter.End() is { } rest)
-            {
-                yield return rest;
-            }
-        }
-    }
+    public bool TurnsForeignKeysOff { get; }
 
     /// <summary>The statement that drops what <c>CREATE [TEMP] TABLE|VIEW [IF NOT EXISTS] [temp.]name</c> has created.</summary>
     private static string DropOf(string createTemporary)
@@ -103,10 +85,8 @@ internal sealed class MigrationFile
         return $"DROP {type} IF EXISTS temp.{SqlName.Quote(tokens.TakeSymbol('.') ? tokens.Take().Text : name)}";
     }
 
-    private void Add(BoundStatement statement, int line)
+    private void AddReset(BoundStatement statement)
     {
-        _statements.Add(new(statement, line));
-        TurnsForeignKeysOff |= statement.Pragma is { Name: Pragma.ForeignKeys, Argument: not null };
         if (statement.CreatesTemporary)
         {
             _resets.Add(new(new(DropOf(statement.Sql), [])));

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using System.Text.Json;
 
 namespace DistDb.Tools.Migrate;
 
@@ -9,7 +10,12 @@ internal sealed class MigrationFolder
     /// <summary>Some tools write a numbered folder for each migration, with this file in it.</summary>
     private const string NestedName = "migration.sql";
 
-    /// <param name="files">At least one file.</param>
+    /// <summary>Drizzle applies the files that this one lists, in its order.</summary>
+    private const string JournalName = "meta/_journal.json";
+
+    private const string DownSuffix = ".down.sql";
+
+    /// <param name="files">The files, in any order.</param>
     /// <exception cref="ToolException">Two files have the same number.</exception>
     public MigrationFolder(IEnumerable<MigrationFile> files)
     {
@@ -26,25 +32,23 @@ internal sealed class MigrationFolder
     /// <summary>All files, the first one first.</summary>
     public IReadOnlyList<MigrationFile> Files { get; }
 
-    /// <summary>Reads the SQL files of a folder. Ignores other files, and folders such as Drizzle's <c>meta</c>.</summary>
+    /// <summary>Reads the SQL files of a folder. Refuses whatever else may be a migration.</summary>
     /// <exception cref="ToolException">There is no migration, or one is invalid.</exception>
     public static MigrationFolder Read(string path)
     {
         try
         {
-            var folder = new DirectoryInfo(path);
-            var names = folder
-                .EnumerateFiles()
-                .Where(file => file.Extension.Equals(".sql", StringComparison.OrdinalIgnoreCase) && !file.Name.StartsWith('.'))
-                .Select(file => file.Name)
-                .Concat(
-                    from inner in folder.EnumerateDirectories()
-                    where File.Exists(Path.Combine(inner.FullName, NestedName))
-                    select $"{inner.Name}/{NestedName}"
-                )
-                .ToList();
-            return names.Count > 0
-                ? new(names.Select(name => ReadFile(path, name)))
+            var journal = Path.Combine(path, JournalName);
+            var isOfDrizzle = File.Exists(journal);
+            var entries = new DirectoryInfo(path).EnumerateFileSystemInfos().Where(entry => !entry.Name.StartsWith('.'));
+            var folder = new MigrationFolder(entries.Select(FindScript).OfType<string>().Select(name => ReadFile(path, name, isOfDrizzle)));
+            if (isOfDrizzle)
+            {
+                folder.CompareWithJournal(journal);
+            }
+
+            return folder.Files.Count > 0
+                ? folder
                 : throw Refuse($"The folder {path} has no SQL files. Give them names like 0001_users.sql.");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
@@ -79,9 +83,56 @@ internal sealed class MigrationFolder
         return null;
     }
 
-    private static MigrationFile ReadFile(string folder, string name)
+    /// <summary>The path of the script that a file or subfolder stands for; null if it is no migration.</summary>
+    private static string? FindScript(FileSystemInfo entry) =>
+        (entry, entry.Extension.ToUpperInvariant()) switch
+        {
+            (DirectoryInfo, _) when File.Exists(Path.Combine(entry.FullName, NestedName)) => $"{entry.Name}/{NestedName}",
+            (FileInfo, _) when entry.Name.EndsWith(DownSuffix, StringComparison.OrdinalIgnoreCase) => Directory
+                .EnumerateFiles(Path.GetDirectoryName(entry.FullName)!, $"{DigitsOf(entry.Name)}*")
+                .Any(other => other != entry.FullName && DigitsOf(Path.GetFileName(other)) == DigitsOf(entry.Name))
+                ? null
+                : throw Refuse($"{entry.Name} has no .up.sql file with its number. Put that back."),
+            (FileInfo, ".SQL") => entry.Name,
+            (FileInfo, ".MD" or ".TXT") => null,
+            _ when DigitsOf(entry.Name) is "" => null,
+            _ => throw Refuse(
+                $"{entry.Name} has a number, but is neither an SQL file nor a folder with {NestedName}. Write its migration in SQL, or "
+                    + "move it out of the folder."
+            ),
+        };
+
+    private static string DigitsOf(string name) => string.Concat(name.TakeWhile(char.IsAsciiDigit));
+
+    private void CompareWithJournal(string path)
     {
-        if (!long.TryParse(string.Concat(name.TakeWhile(char.IsAsciiDigit)), CultureInfo.InvariantCulture, out var number))
+        List<string> listed;
+        try
+        {
+            var entries = JsonElement.Parse(File.ReadAllText(path)).GetProperty("entries");
+            listed = [.. entries.EnumerateArray().Select(entry => $"{entry.GetProperty("tag").GetString()}.sql")];
+        }
+        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException)
+        {
+            throw Refuse($"{JournalName} is not a journal of Drizzle: {e.Message}");
+        }
+
+        var names = Files.Select(file => file.Record.Name).ToList();
+        if (!names.SequenceEqual(listed))
+        {
+            throw Refuse(
+                names.Except(listed).FirstOrDefault() is { } unlisted
+                    ? $"{JournalName} does not list {unlisted}, so Drizzle would not apply it. Remove the file, or list it."
+                : listed.Except(names).FirstOrDefault() is { } missing
+                    ? $"{JournalName} lists {missing}, which is not in the folder. Put it back."
+                : $"{JournalName} has another order than the numbers of the files. Number the files and their tags in its order."
+            );
+        }
+    }
+
+    private static MigrationFile ReadFile(string folder, string name, bool isOfDrizzle)
+    {
+        if (!long.TryParse(DigitsOf(name), CultureInfo.InvariantCulture, out var number))
         {
             throw Refuse($"{name} does not begin with a number of up to 18 digits. Rename it, or move it out of the folder.");
         }
@@ -89,7 +140,7 @@ internal sealed class MigrationFolder
         try
         {
             using var reader = Utf8Text.Open(Path.Combine(folder, name));
-            return new(number, name, reader.ReadToEnd());
+            return new(number, name, reader.ReadToEnd(), isOfDrizzle);
         }
         catch (DecoderFallbackException)
         {

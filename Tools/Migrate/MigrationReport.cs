@@ -57,8 +57,17 @@ internal sealed class MigrationReport
                     ["pending"] = state.IsMismatch ? null : _folder.Files.Count - state.AppliedCount,
                     ["error"] = state.Error,
                     ["differences"] = new JsonArray([.. _differences.GetValueOrDefault(state, []).Select(text => JsonValue.Create(text))]),
+                    ["losses"] = new JsonArray([
+                        .. state.Losses.Select(loss => new JsonObject
+                        {
+                            ["table"] = loss.Table,
+                            ["dropped"] = loss.IsDropped,
+                            ["rows"] = loss.RowCount,
+                        }),
+                    ]),
                 }),
             ]),
+            ["moved"] = new JsonArray([.. _run.Moved.Select(name => JsonValue.Create(name))]),
         }.ToJsonString();
 
     /// <summary>Returns the lines for a person. They name every database that has a problem.</summary>
@@ -81,6 +90,19 @@ internal sealed class MigrationReport
             yield return $"  {Count(failed.Count(), "database")}: {Names(failed)}";
         }
 
+        var losses = _run.States.SelectMany(state => state.Losses, (state, loss) => (state.Name, Loss: loss));
+        foreach (var same in losses.GroupBy(one => (one.Loss.Table, one.Loss.IsDropped)))
+        {
+            yield return $"The table {same.Key.Table} would {(same.Key.IsDropped ? "be dropped, with" : "lose")} "
+                + $"{Count(same.Sum(one => one.Loss.RowCount), "row")} in {Count(same.Count(), "database")}: "
+                + MatchingDatabases.Abbreviate([.. same.Select(one => one.Name)]);
+        }
+
+        if (_run.Moved.Count > 0)
+        {
+            yield return $"Moved to another cluster, so run the command there too: {MatchingDatabases.Abbreviate(_run.Moved)}";
+        }
+
         var counts = _run.States.CountBy(Classify).OrderBy(count => count.Key, StringComparer.Ordinal).ToDictionary();
         yield return $"{Count(_run.States.Count, "database")}: "
             + string.Join(", ", counts.Select(count => FormattableString.Invariant($"{count.Value:N0} {count.Key.Replace('_', ' ')}")))
@@ -94,7 +116,7 @@ internal sealed class MigrationReport
         }
     }
 
-    private static string Count(int count, string what) => FormattableString.Invariant($"{count:N0} {what}{(count == 1 ? "" : "s")}");
+    private static string Count(long count, string what) => FormattableString.Invariant($"{count:N0} {what}{(count == 1 ? "" : "s")}");
 
     private static string Names(IEnumerable<DatabaseState> states) => string.Join(", ", states.Select(state => state.Name));
 
@@ -106,6 +128,7 @@ internal sealed class MigrationReport
             { IsMismatch: true } => "refused",
             { Error: not null } => _mode == MigrationMode.Check ? "would_fail" : "failed",
             { AppliedCount: null } => "not_read",
+            { HasSucceeded: true } when _mode == MigrationMode.Baseline => "recorded",
             { HasSucceeded: true } => _mode == MigrationMode.Check ? "would_succeed" : "migrated",
             _ => _run.IsPending(state) ? "pending" : "up_to_date",
         };

@@ -16,6 +16,9 @@ internal enum MigrationMode
 
     /// <summary>Only reads the records and schemas.</summary>
     Status,
+
+    /// <summary>Records files as applied, without executing them.</summary>
+    Baseline,
 }
 
 /// <summary>
@@ -41,6 +44,12 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
 
     /// <summary>Whether to migrate the other databases after one has failed.</summary>
     public bool KeepsGoing { get; init; }
+
+    /// <summary>For <see cref="MigrationMode.Baseline"/>, the number of the last file that the databases have; otherwise null.</summary>
+    public long? BaselineNumber { get; init; }
+
+    /// <inheritdoc cref="MatchingDatabases.Moved"/>
+    public IReadOnlyList<string> Moved => databases.Moved;
 
     /// <summary>All databases of the run.</summary>
     public IReadOnlyList<DatabaseState> States => _states;
@@ -68,7 +77,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
         // that it has changed, and then no version of the file would suit all of them.
         _states.AddRange(states);
         await ForEachAsync("Reading", states, ReadAsync, cancellation);
-        if (mode != MigrationMode.Status)
+        if (mode is MigrationMode.Apply or MigrationMode.Check)
         {
             var title = mode == MigrationMode.Check ? "Checking" : "Migrating";
             await ForEachAsync(title, states.FindAll(IsPending), MigrateAsync, cancellation);
@@ -106,10 +115,16 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
         try
         {
             await using var connection = databases.Open(state.Name, DistDbConsistency.Strong);
+            if (BaselineNumber is { } number)
+            {
+                state.HasSucceeded = await Baseline.RecordAsync(connection, folder, number, cancellation);
+            }
+
             var (applied, schema) = await MigrationTable.ReadAsync(connection, withSchema: mode == MigrationMode.Status, cancellation);
             (state.AppliedCount, state.Version) = (applied.Count, applied.LastOrDefault()?.Name);
             state.Schema = _schemas.GetOrAdd(schema.Digest, schema);
-            if (folder.FindMismatch(applied) is { } mismatch)
+            var history = applied.Count == 0 ? await ForeignHistory.ReadAsync(connection, folder, cancellation) : null;
+            if ((history?.Refusal ?? folder.FindMismatch(applied)) is { } mismatch)
             {
                 state.IsMismatch = true;
                 Fail(state, mismatch);
@@ -124,7 +139,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             state.IsDropped = await databases.IsDroppedAsync(state.Name, e, cancellation);
             if (!state.IsDropped)
             {
-                Fail(state, $"Its migrations cannot be read: {e.Message}", e);
+                Fail(state, $"Its migrations cannot be {(BaselineNumber is null ? "read" : "recorded")}: {e.Message}", e);
             }
         }
     }
@@ -138,7 +153,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             {
                 if (mode == MigrationMode.Check)
                 {
-                    await MigrationTransaction.RehearseAsync(databases, state.Database, folder, position, cancellation);
+                    state.Losses = await MigrationTransaction.RehearseAsync(databases, state.Database, folder, position, cancellation);
                     state.HasSucceeded = true;
                     return;
                 }

@@ -10,7 +10,8 @@ namespace DistDb.Tools.Migrate;
 /// </summary>
 internal static class MigrationTable
 {
-    private const string Name = "distdb_migrations";
+    /// <summary>The table's name.</summary>
+    public const string Name = "distdb_migrations";
 
     private const string RecordsSql = $"SELECT number, name, checksum FROM {Name}";
 
@@ -52,6 +53,27 @@ internal static class MigrationTable
         {
             Values = [SqlValue.From(number), SqlValue.From(name), SqlValue.From(checksum), SqlValue.From(position), previous],
         };
+    }
+
+    /// <summary>Replaces the records up to a number, inclusive, in the connection's transaction.</summary>
+    /// <exception cref="DistDbException">A statement failed.</exception>
+    public static async Task ReplaceAsync(
+        DistDbConnection connection,
+        long last,
+        IEnumerable<MigrationRecord> records,
+        CancellationToken cancellation
+    )
+    {
+        BoundStatement[] statements =
+        [
+            _create,
+            new($"DELETE FROM {Name} WHERE number <= ?", [SqlValue.From(last)]),
+            .. records.Select(record => new BoundStatement(
+                $"INSERT INTO {Name} (number, name, checksum) VALUES (?, ?, ?)",
+                [SqlValue.From(record.Number), SqlValue.From(record.Name), SqlValue.From(record.Checksum)]
+            )),
+        ];
+        await Execution.Begin(connection, connection.Transaction, [.. statements], connection.DefaultTimeout).NextAsync(cancellation);
     }
 
     /// <summary>Reads a database's records, by number.</summary>

@@ -7,16 +7,15 @@ namespace DistDb.Tools.Migrate;
 
 /// <summary>
 /// Applies one file to a database, or rehearses several. If possible, that is one write, which needs one round trip, is executed once on
-/// each node, and survives a failover. An interactive transaction is needed in two cases:
+/// each node, and survives a failover. An interactive transaction is needed in these cases:
 /// <list type="bullet">
-/// <item>A file turns foreign keys off. They must be checked before the commit, and a write cannot depend on that check's result.</item>
+/// <item>A file turns foreign keys off, or drops a table. A write cannot depend on the result of the checks that these need.</item>
+/// <item>A rehearsal may lose rows, which it counts.</item>
 /// <item>There are too many statements for one request.</item>
 /// </list>
 /// </summary>
 internal sealed class MigrationTransaction
 {
-    private const string FindOrphanSql = """SELECT "table", rowid, parent FROM pragma_foreign_key_check LIMIT 1""";
-
     /// <summary>In a write, this fails if a deferred foreign key is violated, as a commit does.</summary>
     private static readonly MigrationStatement _checkDeferred = new(new($"PRAGMA {Pragma.DeferForeignKeys} = OFF", []));
 
@@ -25,8 +24,16 @@ internal sealed class MigrationTransaction
     private readonly bool _isRehearsal;
     private readonly List<Step> _steps = [];
 
+    // The file that has turned foreign keys off. Nothing turns them on again within a transaction.
+    private MigrationFile? _firstWithoutKeys;
+
     private MigrationTransaction(MatchingDatabases databases, DatabaseAnswer database, bool isRehearsal) =>
         (_databases, _database, _isRehearsal) = (databases, database, isRehearsal);
+
+    /// <summary>Even an INSERT can delete rows, through a trigger or a conflict.</summary>
+    private bool CountsRows =>
+        _isRehearsal
+        && _steps.Exists(step => step.Statement is { Line: not null } and ({ Statement.ChangesRows: true } or { DroppedTable: not null }));
 
     /// <summary>Applies and records a file.</summary>
     /// <param name="position">Its position in the folder, which must be the number of files that the database has applied.</param>
@@ -41,7 +48,8 @@ internal sealed class MigrationTransaction
 
     /// <summary>Executes a file and all after it, and rolls them back.</summary>
     /// <inheritdoc cref="ApplyAsync" path="/*[not(self::summary)]"/>
-    public static Task RehearseAsync(
+    /// <returns>The tables that they would drop, or leave with fewer rows.</returns>
+    public static Task<List<TableLoss>> RehearseAsync(
         MatchingDatabases databases,
         DatabaseAnswer database,
         MigrationFolder folder,
@@ -62,11 +70,10 @@ internal sealed class MigrationTransaction
     private static MigrationException Explain(DistDbException failure, List<Step> steps)
     {
         var step = failure.Statement is { } index ? steps.ElementAtOrDefault(index) : null;
-        var line = step?.Statement.Line is { } number ? FormattableString.Invariant($":{number}") : "";
-        return new($"{(step ?? steps[0]).File.Record.Name}{line}: {failure.Message}", failure);
+        return new($"{step?.Place ?? steps[0].File.Record.Name}: {failure.Message}", failure);
     }
 
-    private async Task RunAsync(MigrationFolder folder, int first, int count, CancellationToken cancellation)
+    private async Task<List<TableLoss>> RunAsync(MigrationFolder folder, int first, int count, CancellationToken cancellation)
     {
         foreach (var position in Enumerable.Range(first, count))
         {
@@ -76,13 +83,12 @@ internal sealed class MigrationTransaction
         }
 
         await using var connection = _databases.Open(_database.Name, DistDbConsistency.Strong);
-        if (_steps.Exists(step => NeedsCheck(step.File)) || !await TryWriteAsync(connection, cancellation))
-        {
-            await TransactAsync(connection, cancellation);
-        }
+        var needsChecks =
+            _database.ForeignKeys && _steps.Exists(step => step.File.TurnsForeignKeysOff || step.Statement.DroppedTable is not null);
+        return !needsChecks && !CountsRows && await TryWriteAsync(connection, cancellation)
+            ? []
+            : await TransactAsync(connection, cancellation);
     }
-
-    private bool NeedsCheck(MigrationFile file) => file.TurnsForeignKeysOff && _database.ForeignKeys;
 
     /// <returns>False if the write was too large, and has changed nothing.</returns>
     private async Task<bool> TryWriteAsync(DistDbConnection connection, CancellationToken cancellation)
@@ -109,68 +115,114 @@ internal sealed class MigrationTransaction
         }
     }
 
-    private async Task TransactAsync(DistDbConnection connection, CancellationToken cancellation)
+    private async Task<List<TableLoss>> TransactAsync(DistDbConnection connection, CancellationToken cancellation)
     {
         await using var transaction = connection.BeginTransaction(
             new DistDbTransactionOptions { Mode = DistDbTransactionMode.Immediate, Schema = true }
         );
-        MigrationFile? firstWithoutKeys = null;
-        foreach (var group in _steps.GroupBy(step => step.File))
+        var file = _steps[0].File;
+        try
         {
-            var (file, steps) = (group.Key, group.ToList());
-            firstWithoutKeys ??= NeedsCheck(file) ? file : null;
-            try
+            var before = CountsRows ? await TableSizes.ReadAsync(connection, cancellation) : null;
+            foreach (var steps in _steps.GroupBy(step => step.File))
             {
-                await Begin(connection, steps).NextAsync(cancellation);
-            }
-            catch (DistDbException e)
-            {
-                throw Explain(e, steps);
+                await RunFileAsync(connection, file = steps.Key, steps, cancellation);
             }
 
-            try
+            if (!_isRehearsal)
             {
-                // In a rehearsal, this also replaces the commit's check of deferred foreign keys.
-                if (firstWithoutKeys is not null || (_isRehearsal && _database.ForeignKeys))
-                {
-                    await CheckForeignKeysAsync(connection, file, firstWithoutKeys, cancellation);
-                }
+                await transaction.CommitAsync(cancellation);
+            }
 
-                if (!_isRehearsal)
-                {
-                    await transaction.CommitAsync(cancellation);
-                }
-            }
-            catch (DistDbException e)
-            {
-                throw new MigrationException($"{file.Record.Name}: {e.Message}", e);
-            }
+            var statements = _steps.Select(step => step.Statement.Statement);
+            return before is null ? [] : [.. before.FindLosses(await TableSizes.ReadAsync(connection, cancellation), statements)];
+        }
+        catch (DistDbException e)
+        {
+            throw new MigrationException($"{file.Record.Name}: {e.Message}", e);
         }
     }
 
-    private static async Task CheckForeignKeysAsync(
+    /// <summary>Sends a file's statements in as few requests as the checks between them allow.</summary>
+    private async Task RunFileAsync(
         DistDbConnection connection,
         MigrationFile file,
-        MigrationFile? firstWithoutKeys,
+        IEnumerable<Step> steps,
         CancellationToken cancellation
     )
     {
-        if ((await connection.QueryAsync(FindOrphanSql, cancellation)).Rows is not [[var table, var rowid, var parent]])
+        // In a rehearsal, the check at the end also replaces the commit's check of deferred foreign keys.
+        var (keys, checksEnd) = (new ForeignKeyCheck(connection), _database.ForeignKeys && (file.TurnsForeignKeysOff || _isRehearsal));
+        await (checksEnd ? keys.AcceptOrphansAsync(cancellation) : Task.CompletedTask);
+        List<Step> unsent = [];
+        var hasTurnedOff = false;
+        foreach (var step in steps)
         {
-            return;
+            var statement = step.Statement;
+            hasTurnedOff |= statement is { Line: not null, ExpectsForeignKeys: false };
+            _firstWithoutKeys ??= hasTurnedOff && _database.ForeignKeys ? file : null;
+
+            // Drizzle writes its second rebuild after PRAGMA foreign_keys = ON, so a drop does not obey that.
+            var dropsWithKeys = _database.ForeignKeys && statement.DroppedTable is not null && !hasTurnedOff;
+            if (dropsWithKeys)
+            {
+                await SendAsync();
+                if (await keys.FindDependentAsync(statement.DroppedTable!, cancellation) is { } child)
+                {
+                    throw new MigrationException(
+                        $"{step.Place}: Dropping \"{statement.DroppedTable}\" would delete or change rows of \"{child}\". To rebuild the table, begin the "
+                            + "file with PRAGMA foreign_keys = OFF. To lose those rows, delete them first."
+                    );
+                }
+            }
+
+            unsent.Add(step);
+
+            // At the end of the file, it would be too late: a new row may have taken the key of a deleted one, with its children.
+            if (_firstWithoutKeys is not null && (dropsWithKeys || statement is { ExpectsForeignKeys: true, MayCascade: true }))
+            {
+                await RequireParentsAsync(step.Place);
+            }
         }
 
-        var row = rowid.Kind == SqlValueKind.Null ? "a row" : $"the row with the rowid {rowid}";
-        var advice =
-            firstWithoutKeys is null ? ""
-            : firstWithoutKeys == file ? " Foreign keys stay off until the end of the file, so its later statements do not cascade."
-            : $" The rehearsal has no foreign keys after {firstWithoutKeys.Record.Name}. If this file relies on ON DELETE or ON UPDATE, "
-                + "apply the earlier files, and check again.";
-        throw new MigrationException(
-            $"{file.Record.Name}: FOREIGN KEY constraint failed: {row} of \"{table}\" refers to a missing row of \"{parent}\".{advice}"
-        );
+        await (checksEnd ? RequireParentsAsync(file.Record.Name) : SendAsync());
+
+        async Task SendAsync()
+        {
+            try
+            {
+                if (unsent.Count > 0)
+                {
+                    await Begin(connection, unsent).NextAsync(cancellation);
+                }
+            }
+            catch (DistDbException e)
+            {
+                throw Explain(e, unsent);
+            }
+
+            unsent.Clear();
+        }
+
+        async Task RequireParentsAsync(string place)
+        {
+            await SendAsync();
+            if (await keys.FindOrphanAsync(cancellation) is { } orphan)
+            {
+                var advice =
+                    _firstWithoutKeys is null ? ""
+                    : hasTurnedOff ? " Foreign keys stay off until the end of the file, so its later statements do not cascade."
+                    : $" The rehearsal has no foreign keys after {_firstWithoutKeys.Record.Name}. If this file relies on ON DELETE, ON UPDATE "
+                        + "or deferred keys, apply the earlier files, and check again.";
+                throw new MigrationException($"{place}: {orphan}{advice}");
+            }
+        }
     }
 
     /// <summary>A statement, and the file for which it runs.</summary>
-    private sealed record Step(MigrationFile File, MigrationStatement Statement);
+    private sealed record Step(MigrationFile File, MigrationStatement Statement)
+    {
+        /// <summary>The file, with the line if the statement has one.</summary>
+        public string Place => Statement.Line is { } line ? FormattableString.Invariant($"{File.Record.Name}:{line}") : File.Record.Name;
+    }
 }

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using DistDb.Tools;
 using DistDb.Tools.Migrate;
 
@@ -12,7 +13,7 @@ public sealed class MigrationFolderTests : IDisposable
     [Fact]
     public void Files_are_ordered_by_their_numbers_and_others_are_ignored()
     {
-        Write("10_c.sql", "9_b.SQL", "0000_a.sql", "20261201000000_d/migration.sql", "meta/_journal.json", "README.md", "._9_b.sql");
+        Write("10_c.sql", "9_b.SQL", "0000_a.sql", "20261201000000_d/migration.sql", "meta/0_snapshot.json", "README.md", "._9_b.sql");
 
         Read().Files.Select(file => file.Record.Name).Should().Equal("0000_a.sql", "9_b.SQL", "10_c.sql", "20261201000000_d/migration.sql");
     }
@@ -21,6 +22,10 @@ public sealed class MigrationFolderTests : IDisposable
     [InlineData("1_a.sql 01_b.sql", "01_b.sql and 1_a.sql have the same number.*")]
     [InlineData("1_a.sql seed.sql", "seed.sql does not begin with a number*")]
     [InlineData("99999999999999999999_a.sql", "9*_a.sql does not begin with a number of up to 18 digits*")]
+    [InlineData("1_a.sql 2_b.go", "2_b.go has a number, but is neither*")]
+    [InlineData("1_a.sql 2_b/up.sql", "2_b has a number, but is neither*")]
+    [InlineData("10_a.up.sql 1_b.down.sql", "1_b.down.sql has no .up.sql file*")]
+    [InlineData("1_a.sql meta/_journal.json", "meta/_journal.json is not a journal of Drizzle*")]
     [InlineData("notes.txt", "The folder * has no SQL files.*")]
     public void Invalid_names_are_refused(string names, string message)
     {
@@ -28,6 +33,61 @@ public sealed class MigrationFolderTests : IDisposable
 
         FluentActions.Invoking(Read).Should().Throw<ToolException>().WithMessage(message);
     }
+
+    [Fact]
+    public void Of_a_pair_for_golang_migrate_4_only_the_up_file_counts()
+    {
+        Write("1_a.up.sql", "1_a.down.sql", "2_b.up.sql");
+
+        Read().Files.Select(file => file.Record.Name).Should().Equal("1_a.up.sql", "2_b.up.sql");
+    }
+
+    [Theory]
+    [InlineData("0000_a 0001_old", null)]
+    [InlineData("0000_a", "*does not list 0001_old.sql*")]
+    [InlineData("0000_a 0001_old 0002_c", "*lists 0002_c.sql, which is not in the folder*")]
+    [InlineData("0001_old 0000_a", "*has another order*")]
+    public void The_files_must_be_those_in_the_journal_of_drizzle_kit_0_31(string tags, string? message)
+    {
+        Write("0000_a.sql", "0001_old.sql", "meta/_journal.json");
+        var journal = JsonSerializer.Serialize(new { entries = tags.Split(' ').Select(tag => new { tag }) });
+        File.WriteAllText(Path.Combine(_folder.FullName, "meta/_journal.json"), journal);
+
+        (Record.Exception(Read)?.Message ?? "none").Should().Match(message ?? "none");
+    }
+
+    [Theory]
+    [InlineData("-- migrate:up transaction:false\r\nSELECT 1\r\n-- migrate:down\r\nSELECT 'open", "2: SELECT 1")]
+    [InlineData("--migrate:up\nSELECT 1;\n--migrate:down\nSELECT 2;\n--migrate:up\nSELECT 3;\n--migrate:down", "2: SELECT 1, 6: SELECT 3")]
+    [InlineData("-- +goose NO TRANSACTION\n-- +goose up\nSELECT 1;\n-- +goose Down\nSELECT 2;", "3: SELECT 1")]
+    [InlineData("-- +goose Up\n-- +goose StatementBegin\nSELECT 1\n-- +goose StatementEnd\nSELECT 2;", "3: SELECT 1, 5: SELECT 2")]
+    [InlineData("SELECT 1;\n-- Rollback:\n-- SELECT 2;", "1: SELECT 1")]
+    public void Only_the_up_sections_of_dbmate_2_and_goose_3_count(string text, string statements) =>
+        string.Join(", ", new MigrationFile(1, "a.sql", text).Statements.Select(s => $"{s.Line}: {s.Statement.Sql}"))
+            .Should()
+            .Be(statements);
+
+    [Theory]
+    [InlineData("SELECT 1;\n-- migrate:up", "a.sql:1: This statement is before the \"up\" section*")]
+    [InlineData("SELECT 1;\n-- +goose Down", "a.sql:2: This \"down\" section follows no*")]
+    [InlineData("-- +goose Up\n-- +goose ENVSUB ON", "a.sql:2: This annotation is not supported*")]
+    [InlineData("-- +migrate Up\n-- +migrate Down\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
+    [InlineData("-- Up\n-- Down\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
+    [InlineData("-- //@UNDO\nDROP TABLE t", "a.sql:1: *another tool's \"down\" section*")]
+    [InlineData("---- create above / drop below ----\nDROP TABLE t", "a.sql:1: *another tool's \"down\" section*")]
+    public void Sections_that_are_not_understood_are_refused(string text, string message) =>
+        FluentActions.Invoking(() => new MigrationFile(1, "a.sql", text)).Should().Throw<ToolException>().WithMessage(message);
+
+    [Theory]
+    [InlineData(
+        false,
+        """INSERT INTO n(a, b) SELECT "a", "text" FROM t WHERE a = "b";""",
+        """INSERT INTO n(a, b) SELECT `a`, "text" FROM t WHERE a = "b";"""
+    )]
+    [InlineData(false, """INSERT INTO n(a) VALUES ("a");""", """INSERT INTO n(a) VALUES ("a");""")]
+    [InlineData(true, """UPDATE t SET a = "b" || '"c"';""", """UPDATE t SET a = `b` || '"c"';""")]
+    public void Double_quotes_stay_a_text_except_in_copies_and_for_Drizzle(bool isOfDrizzle, string text, string sent) =>
+        new MigrationFile(1, "a.sql", text, isOfDrizzle).Statements.Single().Statement.Sql.Should().Be(sent.TrimEnd(';'));
 
     [Fact]
     public void A_missing_folder_and_invalid_text_are_refused()

@@ -1,0 +1,71 @@
+using DistDb.Data;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Migrate;
+
+/// <summary>The records of another tool in a database. Without a baseline, the files that it has applied would run a second time.</summary>
+/// <param name="Table">The tool's table.</param>
+/// <param name="Applied">The numbers of the folder's files that it has applied; null if its records cannot be interpreted.</param>
+internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied)
+{
+    /// <summary>
+    /// The known tables with a column that identifies their tool, and whether that has applied the file with the number <c>f.value</c> at
+    /// the position <c>f.key</c>. The first match counts.
+    /// </summary>
+    private static readonly (string Table, string Column, string Condition)[] _tools =
+    [
+        ("d1_migrations", "name", "max(CAST(name AS INTEGER) = f.value)"),
+        ("__drizzle_migrations", "hash", "count(*) > f.key"),
+        ("_prisma_migrations", "finished_at", "max(CAST(migration_name AS INTEGER) = f.value AND finished_at IS NOT NULL)"),
+        ("_sqlx_migrations", "success", "max(version = f.value AND success)"),
+        ("goose_db_version", "is_applied", "sum(iif(is_applied, 1, -1) * (version_id = f.value)) > 0"),
+        // golang-migrate, and then dbmate.
+        ("schema_migrations", "dirty", "max(version - dirty >= f.value)"),
+        ("schema_migrations", "version", "max(CAST(version AS INTEGER) = f.value)"),
+    ];
+
+    /// <summary>EF Core's table is left out: its scripts add their own rows to it, so a repeated one fails.</summary>
+    private const string TablesSql = """
+        SELECT m.name, c.name FROM sqlite_master AS m, pragma_table_info(m.name) AS c
+        WHERE m.type = 'table' AND m.rootpage > 0 AND (
+            m.name LIKE '%migration' OR m.name LIKE '%migrations' OR m.name LIKE '%migration_history' OR m.name LIKE '%schema_history'
+            OR m.name LIKE '%schema_revisions' OR m.name LIKE 'schema%version%' OR m.name LIKE '%db_version' OR m.name LIKE 'databasechangelog')
+        """;
+
+    /// <summary>Why the database is not migrated, and what to do.</summary>
+    public string Refusal =>
+        $"Another tool has migrated this database; see its table {Table}. To continue from there, run this command once with --baseline "
+        + (Applied is [.., var last] ? FormattableString.Invariant($"{last}.") : "and the number of the last file that it has applied.");
+
+    /// <summary>Reads the history of a database that has no table of ours; null if it has none with rows.</summary>
+    /// <exception cref="DistDbException">A query failed.</exception>
+    public static async Task<ForeignHistory?> ReadAsync(DistDbConnection connection, MigrationFolder folder, CancellationToken cancellation)
+    {
+        var columns = (await connection.QueryAsync(TablesSql, cancellation)).Rows.ToLookup(row => row[0].Text, row => row[1].Text);
+        if (columns.Contains(MigrationTable.Name))
+        {
+            return null;
+        }
+
+        var numbers = $"[{string.Join(',', folder.Files.Select(file => file.Record.Number))}]";
+        var tables = columns.Select(table =>
+            (table.Key, Array.Find(_tools, tool => tool.Table == table.Key && table.Contains(tool.Column)).Condition)
+        );
+        foreach (var (table, condition) in tables.OrderBy(table => table.Condition is null))
+        {
+            var quoted = Data.Core.SqlName.Quote(table);
+            if ((await connection.QueryAsync($"SELECT 1 FROM {quoted} LIMIT 1", cancellation)).Rows.Count > 0)
+            {
+                var sql = $"SELECT f.value FROM json_each(?) AS f WHERE (SELECT {condition} FROM {quoted}) ORDER BY f.key";
+                return new(
+                    table,
+                    condition is null
+                        ? null
+                        : (await connection.QueryAsync(sql, cancellation, numbers)).Rows.ConvertAll(row => row[0].Integer)
+                );
+            }
+        }
+
+        return null;
+    }
+}

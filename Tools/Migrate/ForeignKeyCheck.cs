@@ -1,0 +1,69 @@
+using DistDb.Data;
+using DistDb.Data.Core;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Migrate;
+
+/// <summary>Examines the foreign keys of a database within a migration's transaction. Queries throw <see cref="DistDbException"/>.</summary>
+internal sealed class ForeignKeyCheck(DistDbConnection connection)
+{
+    private const string OrphansSql = """SELECT "table", parent, count(*), max(rowid) FROM pragma_foreign_key_check GROUP BY 1, 2""";
+
+    /// <summary>The other tables whose rows change when their parent is deleted, each with the condition for a row that has one.</summary>
+    private const string ChildrenSql = """
+        SELECT m.name, group_concat(format('"%w" IS NOT NULL', f."from"), ' AND ')
+        FROM sqlite_master AS m, pragma_foreign_key_list(m.name) AS f
+        WHERE m.type = 'table' AND f."table" = ?1 COLLATE NOCASE AND m.name <> ?1 COLLATE NOCASE
+            AND f.on_delete IN ('CASCADE', 'SET NULL', 'SET DEFAULT')
+        GROUP BY m.name, f.id
+        """;
+
+    // The rows without a parent that the migration has found. Only counts survive a rebuild, which may change rowids.
+    private Dictionary<(string Table, string Parent), long> _orphanCounts = [];
+
+    /// <summary>Notes the rows that have no parent now, for example since an import. They are not the migration's fault.</summary>
+    public async Task AcceptOrphansAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            var found = await connection.QueryAsync(OrphansSql, cancellation);
+            _orphanCounts = found.Rows.ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
+        }
+        catch (DistDbException e) when (e.Code == "sql_error")
+        {
+            // A foreign key refers to no unique column. The migration may mend that; otherwise its check reports this error.
+            _orphanCounts = [];
+        }
+    }
+
+    /// <summary>Describes a table that has more rows without a parent than before; null if there is none.</summary>
+    public async Task<string?> FindOrphanAsync(CancellationToken cancellation)
+    {
+        foreach (var row in (await connection.QueryAsync(OrphansSql, cancellation)).Rows)
+        {
+            var oldCount = _orphanCounts.GetValueOrDefault((row[0].Text, row[1].Text));
+            if (row[2].Integer > oldCount)
+            {
+                var which = oldCount > 0 || row[3].Kind == SqlValueKind.Null ? "a row" : $"the row with the rowid {row[3]}";
+                return $"FOREIGN KEY constraint failed: {which} of \"{row[0]}\" refers to a missing row of \"{row[1]}\".";
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns a table whose rows would be deleted or changed if another one were dropped with foreign keys; or null.</summary>
+    public async Task<string?> FindDependentAsync(string table, CancellationToken cancellation)
+    {
+        foreach (var child in (await connection.QueryAsync(ChildrenSql, cancellation, table)).Rows)
+        {
+            var sql = $"SELECT 1 FROM main.{SqlName.Quote(child[0].Text)} WHERE {child[1].Text} LIMIT 1";
+            if ((await connection.QueryAsync(sql, cancellation)).Rows.Count > 0)
+            {
+                return child[0].Text;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,168 @@
+using System.Text.Json;
+using DistDb.Tests.Support;
+using static DistDb.Tools.ExitCode;
+
+namespace DistDb.Tests.System.Tools;
+
+/// <summary><c>distdb migrate</c> gives the result of the tool that a folder was written for, or refuses.</summary>
+public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<SharedNode>, IDisposable
+{
+    private const string Tables =
+        "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); "
+        + "INSERT INTO p VALUES(1); INSERT INTO c VALUES(1);";
+
+    private const string Rebuild =
+        "CREATE TABLE n(id INTEGER PRIMARY KEY, x); INSERT INTO n(id) SELECT id FROM p; DROP TABLE p; ALTER TABLE n RENAME TO p;";
+
+    private const string Off = "PRAGMA foreign_keys=OFF;";
+    private const string On = "PRAGMA foreign_keys=ON;";
+
+    private readonly Shops _shops = new(shared.Cluster);
+
+    public void Dispose() => _shops.Dispose();
+
+    [Fact]
+    public async Task The_down_section_of_dbmate_2_does_not_run()
+    {
+        await CreateAsync("CREATE TABLE users AS SELECT 'Ann' AS name");
+        _shops.Write("1.sql", "-- migrate:up\nCREATE TABLE IF NOT EXISTS users(name);\n-- migrate:down\nDROP TABLE users;");
+
+        await _shops.MigrateAsync(Success);
+
+        (await _shops.QueryAsync("SELECT name FROM users")).Should().Be("a,Ann");
+    }
+
+    [Theory]
+    [InlineData("Wrangler 4", "d1_migrations(name)", "('0001_t.sql'), ('0002_cents.sql')")]
+    [InlineData("drizzle-orm 0.44", "__drizzle_migrations(hash)", "('a'), ('b')")]
+    [InlineData("Prisma 6", "_prisma_migrations(migration_name, finished_at)", "('0001_t', 1), ('0002_cents', 1), ('0003_fee', NULL)")]
+    [InlineData("SQLx 0.8", "_sqlx_migrations(version, success)", "(1, 1), (2, 1)")]
+    [InlineData("goose 3", "goose_db_version(version_id, is_applied)", "(0, 1), (1, 1), (2, 1), (3, 1), (3, 0)")]
+    [InlineData("golang-migrate 4", "schema_migrations(version, dirty)", "(2, 0)")]
+    [InlineData("dbmate 2", "schema_migrations(version)", "('0001'), ('0002')")]
+    public async Task The_history_of_another_tool_needs_the_baseline_that_it_names(string tool, string table, string rows)
+    {
+        await CreateAsync($"CREATE TABLE t AS SELECT 500 AS cents; CREATE TABLE {table}; INSERT INTO {table} VALUES {rows}");
+        await _shops.CreateAsync("new");
+        _shops.Write("0001_t.sql", "CREATE TABLE IF NOT EXISTS t AS SELECT 1 AS cents");
+        _shops.Write("0002_cents.sql", "UPDATE t SET cents = cents * 100");
+        _shops.Write("0003_fee.sql", "UPDATE t SET cents = cents + 1");
+
+        (await _shops.MigrateAsync(Failure)).Should().Contain("with --baseline 2.", $"{tool} has applied two files");
+        (await _shops.MigrateAsync(Failure, "--baseline", "1")).Should().Contain("0002_cents.sql was already applied");
+        (await _shops.MigrateAsync(Failure, "--baseline", "3")).Should().Contain("0003_fee.sql was not applied");
+        (await _shops.MigrateAsync(Success, "--baseline", "2")).Should().Be("2 databases: 1 pending, 1 recorded.");
+        await _shops.MigrateAsync(Success);
+
+        (await _shops.QueryAsync("SELECT cents FROM t")).Should().Be("a,501 new,101");
+    }
+
+    [Fact]
+    public async Task An_unknown_history_needs_a_baseline_which_may_precede_all_files()
+    {
+        await CreateAsync("CREATE TABLE knex_migrations AS SELECT 'first.js' AS name");
+        _shops.Write("1.sql", "CREATE TABLE t AS SELECT 1");
+
+        (await _shops.MigrateAsync(Failure)).Should().Contain("see its table knex_migrations");
+        await _shops.MigrateAsync(Success, "--baseline", "0");
+
+        (await _shops.MigrateAsync(Success)).Should().Be("1 database: 1 migrated.");
+    }
+
+    [Fact]
+    public async Task A_baseline_squashes_files_only_where_all_of_them_were_applied()
+    {
+        await _shops.CreateAsync("a", "behind");
+        _shops.Write("1.sql", "CREATE TABLE t(a)");
+        _shops.Write("2.sql", "CREATE TABLE u(a)");
+        await _shops.ExecuteAsync("behind", "CREATE TABLE u(obstacle)");
+        await _shops.MigrateAsync(Failure, "--keep-going");
+        File.Delete(Path.Combine(_shops.Folder, "1.sql"));
+        _shops.Write("2.sql", "CREATE TABLE t(a); CREATE TABLE u(a)");
+
+        (await _shops.MigrateAsync(Failure, "--baseline", "2"))
+            .Should()
+            .Match("The number 2 was not applied.*behind\n*1 failed, 1 recorded.");
+
+        await _shops.DropAsync("behind");
+        (await _shops.MigrateAsync(Success)).Should().Be("1 database: 1 up to date.");
+    }
+
+    /// <summary>dbmate 2 has no foreign keys, and keeps the child. drizzle-kit 0.31.11 writes the copy, and then fails at it.</summary>
+    [Theory]
+    [InlineData("CASCADE", Rebuild, "Dropping \"p\" would delete or change rows of \"c\"")]
+    [InlineData("SET NULL", "DROP TABLE IF EXISTS main.[P]", "Dropping \"P\" would delete or change rows of \"c\"")]
+    [InlineData("CASCADE", Off + Rebuild + On + "DELETE FROM p; INSERT INTO p(x) VALUES('new');", "FOREIGN KEY constraint failed")]
+    [InlineData("CASCADE", """CREATE TABLE n(id, b); INSERT INTO n("id","b") SELECT "id","b" FROM p""", "no such column: b")]
+    [InlineData("NO ACTION", Rebuild, "FOREIGN KEY constraint failed")]
+    public async Task A_file_that_would_change_other_data_fails_in_the_check_and_in_the_run(string action, string file, string reason)
+    {
+        await CreateAsync(Tables.Replace("CASCADE", action));
+        _shops.Write("1.sql", Off + On);
+        _shops.Write("2.sql", file);
+
+        (await _shops.MigrateAsync(Failure, "--check")).Should().StartWith($"2.sql:1: {reason}");
+        (await _shops.MigrateAsync(Failure)).Should().StartWith($"2.sql:1: {reason}");
+
+        (await _shops.QueryAsync("SELECT * FROM p, c")).Should().Be("a,1,1");
+    }
+
+    [Fact]
+    public async Task An_old_orphan_is_not_blamed_on_a_file_but_a_new_one_is()
+    {
+        await CreateAsync(Off + Tables + "INSERT INTO c VALUES (9)");
+        _shops.Write("1.sql", Off + Rebuild);
+
+        await _shops.MigrateAsync(Success, "--check");
+        await _shops.MigrateAsync(Success);
+
+        _shops.Write("2.sql", Off + "DELETE FROM p");
+        (await _shops.MigrateAsync(Failure)).Should().StartWith("2.sql: FOREIGN KEY constraint failed: a row of \"c\"");
+    }
+
+    [Fact]
+    public async Task The_check_names_the_tables_that_would_be_dropped_or_lose_rows()
+    {
+        await CreateAsync(Tables + "CREATE TABLE old AS SELECT 1; CREATE TABLE renamed AS SELECT 1; CREATE VIRTUAL TABLE f USING fts5(a)");
+        _shops.Write("1.sql", "DELETE FROM p; INSERT INTO p VALUES (2); DROP TABLE old; ALTER TABLE renamed RENAME TO kept;" + Rebuild);
+
+        (await _shops.MigrateAsync(Success, "--check"))
+            .Should()
+            .Be(
+                """
+                The table c would lose 1 row in 1 database: a
+                The table old would be dropped, with 1 row in 1 database: a
+                1 database: 1 would succeed. Nothing was changed.
+                """
+            );
+        (await _shops.MigrateAsync(Success, "--check", "--json")).Should().Contain("""{"table":"old","dropped":true,"rows":1}""");
+    }
+
+    [Fact]
+    public async Task A_database_that_has_moved_away_is_named()
+    {
+        await _shops.CreateAsync("a", "gone");
+        _shops.Write("1.sql", "CREATE TABLE t(a)");
+        await using var target = await ProcessCluster.StartAsync(0);
+        var move = await FakeCluster.RunToolAsync(
+            "move",
+            _shops["gone"],
+            "--url",
+            $"{shared.Cluster.Master.Address}",
+            "--to",
+            $"{target.Master.Address}"
+        );
+        move.ExitCode.Should().Be(Success, move.Error);
+
+        (await _shops.MigrateAsync(Success))
+            .Should()
+            .Be("Moved to another cluster, so run the command there too: gone\n1 database: 1 migrated.");
+        JsonElement.Parse(await _shops.MigrateAsync(Success, "--json")).GetProperty("moved")[0].GetString().Should().Be("gone");
+    }
+
+    private async Task CreateAsync(string sql)
+    {
+        await _shops.CreateAsync("a");
+        await _shops.ExecuteAsync("a", sql);
+    }
+}
