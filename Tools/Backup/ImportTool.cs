@@ -132,7 +132,7 @@ internal static class ImportTool
         return command;
     }
 
-    /// <summary>A failed download or dump leaves an empty file, which SQLite takes for a database. It must not replace a real one.</summary>
+    /// <summary>A failed export leaves an empty file, which SQLite takes for a database. It must not replace a real one.</summary>
     /// <param name="made">The database that would be sent.</param>
     /// <param name="path">The user's file.</param>
     private static void RequireTable(string made, string path)

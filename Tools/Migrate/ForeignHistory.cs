@@ -6,16 +6,17 @@ namespace DistDb.Tools.Migrate;
 /// <summary>The records of another tool in a database. Without a baseline, the files that it has applied would run a second time.</summary>
 /// <param name="Table">The tool's table.</param>
 /// <param name="Applied">The numbers of the folder's files that it has applied; null if its records cannot be interpreted.</param>
-internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied)
+/// <param name="IsEmpty">Whether the table has no rows, as after a first migration that has failed.</param>
+internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied, bool IsEmpty = false)
 {
     /// <summary>
     /// The known tables with a column that identifies their tool, and whether that has applied the file with the number <c>f.value</c> at
-    /// the position <c>f.key</c>. The first match counts.
+    /// the position <c>f.key</c>, which Drizzle has generated at <c>f.time</c>. The first match counts.
     /// </summary>
     private static readonly (string Table, string Column, string Condition)[] _tools =
     [
         ("d1_migrations", "name", "max(CAST(name AS INTEGER) = f.value)"),
-        ("__drizzle_migrations", "hash", "count(*) > f.key"),
+        ("__drizzle_migrations", "created_at", "iif(f.time IS NULL, count(*) > f.key, max(created_at = f.time))"),
         ("_prisma_migrations", "finished_at", "max(CAST(migration_name AS INTEGER) = f.value AND finished_at IS NOT NULL)"),
         ("_sqlx_migrations", "success", "max(version = f.value AND success)"),
         ("goose_db_version", "is_applied", "sum(iif(is_applied, 1, -1) * (version_id = f.value)) > 0"),
@@ -29,15 +30,22 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
         SELECT m.name, c.name FROM sqlite_master AS m, pragma_table_info(m.name) AS c
         WHERE m.type = 'table' AND m.rootpage > 0 AND (
             m.name LIKE '%migration' OR m.name LIKE '%migrations' OR m.name LIKE '%migration_history' OR m.name LIKE '%schema_history'
-            OR m.name LIKE '%schema_revisions' OR m.name LIKE 'schema%version%' OR m.name LIKE '%db_version' OR m.name LIKE 'databasechangelog')
+            OR m.name LIKE '%schema_revisions' OR m.name LIKE 'schema%version%' OR m.name LIKE '%db_version'
+            OR m.name LIKE 'databasechangelog')
         """;
 
-    /// <summary>Why the database is not migrated, and what to do.</summary>
-    public string Refusal =>
-        $"Another tool has migrated this database; see its table {Table}. To continue from there, run this command once with --baseline "
-        + (Applied is [.., var last] ? FormattableString.Invariant($"{last}.") : "and the number of the last file that it has applied.");
+    /// <summary>Why the database is not migrated, and what to do; null if no file can run twice.</summary>
+    public string? Refusal =>
+        IsEmpty
+            ? null
+            : $"Another tool has migrated this database; see its table {Table}. To continue from there, run this command once with --baseline "
+                + (
+                    Applied is [.., var last]
+                        ? FormattableString.Invariant($"{last}.")
+                        : "and the number of the last file that it has applied."
+                );
 
-    /// <summary>Reads the history of a database that has no table of ours; null if it has none with rows.</summary>
+    /// <summary>Reads the history of a database that has no table of ours; null if it has none.</summary>
     /// <exception cref="DistDbException">A query failed.</exception>
     public static async Task<ForeignHistory?> ReadAsync(DistDbConnection connection, MigrationFolder folder, CancellationToken cancellation)
     {
@@ -56,16 +64,19 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
             var quoted = Data.Core.SqlName.Quote(table);
             if ((await connection.QueryAsync($"SELECT 1 FROM {quoted} LIMIT 1", cancellation)).Rows.Count > 0)
             {
-                var sql = $"SELECT f.value FROM json_each(?) AS f WHERE (SELECT {condition} FROM {quoted}) ORDER BY f.key";
+                var times = $"[{string.Join(',', folder.JournalTimes)}]";
+                var sql =
+                    "SELECT f.value FROM (SELECT key, value, ? ->> key AS time FROM json_each(?)) AS f "
+                    + $"WHERE (SELECT {condition} FROM {quoted}) ORDER BY f.key";
                 return new(
                     table,
                     condition is null
                         ? null
-                        : (await connection.QueryAsync(sql, cancellation, numbers)).Rows.ConvertAll(row => row[0].Integer)
+                        : (await connection.QueryAsync(sql, cancellation, times, numbers)).Rows.ConvertAll(row => row[0].Integer)
                 );
             }
         }
 
-        return null;
+        return tables.FirstOrDefault(table => table.Condition is not null).Key is { } empty ? new(empty, [], IsEmpty: true) : null;
     }
 }

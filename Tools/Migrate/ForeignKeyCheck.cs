@@ -4,7 +4,7 @@ using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;
 
-/// <summary>Examines the foreign keys of a database within a migration's transaction. Queries throw <see cref="DistDbException"/>.</summary>
+/// <summary>Examines foreign keys within a migration's transaction. Queries throw <see cref="DistDbException"/>.</summary>
 internal sealed class ForeignKeyCheck(DistDbConnection connection)
 {
     private const string OrphansSql = """SELECT "table", parent, count(*), max(rowid) FROM pragma_foreign_key_check GROUP BY 1, 2""";
@@ -21,19 +21,26 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     // The rows without a parent that the migration has found. Only counts survive a rebuild, which may change rowids.
     private Dictionary<(string Table, string Parent), long> _orphanCounts = [];
 
-    /// <summary>Notes the rows that have no parent now, for example since an import. They are not the migration's fault.</summary>
-    public async Task AcceptOrphansAsync(CancellationToken cancellation)
+    /// <summary>Notes the rows that have no parent now. They are not the migration's fault.</summary>
+    /// <returns>False if SQLite cannot check them, because a foreign key refers to no unique column.</returns>
+    public async Task<bool> TryAcceptOrphansAsync(CancellationToken cancellation)
     {
         try
         {
-            var found = await connection.QueryAsync(OrphansSql, cancellation);
-            _orphanCounts = found.Rows.ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
+            _orphanCounts = await CountAsync(cancellation);
+            return true;
         }
         catch (DistDbException e) when (e.Code == "sql_error")
         {
-            // A foreign key refers to no unique column. The migration may mend that; otherwise its check reports this error.
-            _orphanCounts = [];
+            return false;
         }
+    }
+
+    /// <summary>Forgets the accepted rows that are gone by now, which would otherwise hide as many new ones.</summary>
+    public async Task ForgetMendedAsync(CancellationToken cancellation)
+    {
+        var counts = _orphanCounts.Count == 0 ? [] : await CountAsync(cancellation);
+        _orphanCounts = _orphanCounts.ToDictionary(old => old.Key, old => Math.Min(old.Value, counts.GetValueOrDefault(old.Key)));
     }
 
     /// <summary>Describes a table that has more rows without a parent than before; null if there is none.</summary>
@@ -66,4 +73,7 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
 
         return null;
     }
+
+    private async Task<Dictionary<(string Table, string Parent), long>> CountAsync(CancellationToken cancellation) =>
+        (await connection.QueryAsync(OrphansSql, cancellation)).Rows.ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
 }

@@ -68,6 +68,12 @@ internal static class MigrateTool
             {
                 var (settings, console) = (connection.Read(parsed), parsed.InvocationConfiguration);
                 var files = MigrationFolder.Read(parsed.GetValue(folder)!);
+                if (parsed.GetValue(baseline) is { } last and not 0 && files.Files.All(file => file.Record.Number != last))
+                {
+                    // After a timestamp that lacks a digit, all files would run again.
+                    throw new ToolException("--baseline must be the number of a file, or 0. Nothing was changed.", ExitCode.WrongUsage);
+                }
+
                 var mode =
                     parsed.GetValue(check) ? MigrationMode.Check
                     : parsed.GetValue(status) ? MigrationMode.Status

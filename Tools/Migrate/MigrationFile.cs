@@ -23,6 +23,11 @@ internal sealed class MigrationFile
         Record = new(number, name, Convert.ToHexStringLower(checksum));
         int? begin = null;
         var expectsKeys = true;
+
+        // These tools have foreign keys only if their address says so, which we do not know. Without them, no row is lost, and the checks
+        // refuse a file that needs them.
+        var mayLackKeys = MigrationSections.HasMarkers(text) || name.EndsWith(".up.sql", StringComparison.OrdinalIgnoreCase);
+        var defersKeys = false;
         isOfDrizzle |= text.Contains(MigrationSections.Breakpoint, StringComparison.Ordinal);
         foreach (var (sql, line) in MigrationSections.ReadUp(text, Refuse))
         {
@@ -40,14 +45,24 @@ internal sealed class MigrationFile
                     throw Refuse(line, "A file is one transaction, so it cannot use ROLLBACK or savepoints. Remove the statement.");
                 case { Pragma: { Name: Pragma.ForeignKeys, Argument: not null, IsOn: true } }:
                     // Foreign keys stay off until the end of a transaction. A database without them would reject the statement.
-                    expectsKeys = true;
+                    (expectsKeys, mayLackKeys) = (true, false);
                     break;
                 case var _ when ParameterNames.Find(sql).Count > 0:
                     throw Refuse(line, "The statement has a parameter. Write the value in its place.");
                 default:
                     expectsKeys &= statement.Pragma is not { Name: Pragma.ForeignKeys, Argument: not null };
                     TurnsForeignKeysOff |= !expectsKeys;
-                    _statements.Add(new(statement, line) { ExpectsForeignKeys = expectsKeys });
+                    defersKeys |= statement.Pragma is { Name: Pragma.DeferForeignKeys, IsOn: true };
+                    var next = new MigrationStatement(statement, line) { ExpectsForeignKeys = expectsKeys };
+
+                    // D1 cannot turn foreign keys off, so its rebuilds only defer them.
+                    if (!TurnsForeignKeysOff && (next.DroppedTable is null ? mayLackKeys && next.MayCascade : mayLackKeys || defersKeys))
+                    {
+                        TurnsForeignKeysOff = true;
+                        _statements.Insert(0, new(new($"PRAGMA {Pragma.ForeignKeys} = OFF", []), line));
+                    }
+
+                    _statements.Add(next);
                     AddReset(statement);
                     break;
             }
@@ -71,7 +86,7 @@ internal sealed class MigrationFile
     /// </summary>
     public IReadOnlyList<MigrationStatement> Resets => _resets;
 
-    /// <summary>Whether it has <c>PRAGMA foreign_keys = OFF</c>, as the rebuild of a table needs.</summary>
+    /// <summary>Whether it has <c>PRAGMA foreign_keys = OFF</c> or implies it, as the rebuild of a table needs.</summary>
     public bool TurnsForeignKeysOff { get; }
 
     /// <summary>The statement that drops what <c>CREATE [TEMP] TABLE|VIEW [IF NOT EXISTS] [temp.]name</c> has created.</summary>

@@ -32,6 +32,9 @@ internal sealed class MigrationFolder
     /// <summary>All files, the first one first.</summary>
     public IReadOnlyList<MigrationFile> Files { get; }
 
+    /// <summary>When Drizzle has generated each file, in milliseconds since 1970 UTC; empty without a journal.</summary>
+    public IReadOnlyList<long> JournalTimes { get; private init; } = [];
+
     /// <summary>Reads the SQL files of a folder. Refuses whatever else may be a migration.</summary>
     /// <exception cref="ToolException">There is no migration, or one is invalid.</exception>
     public static MigrationFolder Read(string path)
@@ -41,12 +44,9 @@ internal sealed class MigrationFolder
             var journal = Path.Combine(path, JournalName);
             var isOfDrizzle = File.Exists(journal);
             var entries = new DirectoryInfo(path).EnumerateFileSystemInfos().Where(entry => !entry.Name.StartsWith('.'));
-            var folder = new MigrationFolder(entries.Select(FindScript).OfType<string>().Select(name => ReadFile(path, name, isOfDrizzle)));
-            if (isOfDrizzle)
-            {
-                folder.CompareWithJournal(journal);
-            }
-
+            var files = entries.Select(FindScript).OfType<string>().Select(name => ReadFile(path, name, isOfDrizzle)).ToList();
+            var times = isOfDrizzle ? ReadJournal(journal, files) : [];
+            var folder = new MigrationFolder(files) { JournalTimes = times };
             return folder.Files.Count > 0
                 ? folder
                 : throw Refuse($"The folder {path} has no SQL files. Give them names like 0001_users.sql.");
@@ -94,7 +94,7 @@ internal sealed class MigrationFolder
                 ? null
                 : throw Refuse($"{entry.Name} has no .up.sql file with its number. Put that back."),
             (FileInfo, ".SQL") => entry.Name,
-            (FileInfo, ".MD" or ".TXT") => null,
+            (FileInfo, ".MD" or ".TXT" or ".BAK" or ".ORIG" or ".SQL~") => null,
             _ when DigitsOf(entry.Name) is "" => null,
             _ => throw Refuse(
                 $"{entry.Name} has a number, but is neither an SQL file nor a folder with {NestedName}. Write its migration in SQL, or "
@@ -104,20 +104,23 @@ internal sealed class MigrationFolder
 
     private static string DigitsOf(string name) => string.Concat(name.TakeWhile(char.IsAsciiDigit));
 
-    private void CompareWithJournal(string path)
+    /// <summary>Requires that a journal lists exactly the files, and returns their times.</summary>
+    private static List<long> ReadJournal(string path, List<MigrationFile> files)
     {
         List<string> listed;
+        List<long> times;
         try
         {
             var entries = JsonElement.Parse(File.ReadAllText(path)).GetProperty("entries");
             listed = [.. entries.EnumerateArray().Select(entry => $"{entry.GetProperty("tag").GetString()}.sql")];
+            times = [.. entries.EnumerateArray().Select(entry => entry.GetProperty("when").GetInt64())];
         }
-        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException)
+        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
         {
             throw Refuse($"{JournalName} is not a journal of Drizzle: {e.Message}");
         }
 
-        var names = Files.Select(file => file.Record.Name).ToList();
+        var names = files.OrderBy(file => file.Record.Number).Select(file => file.Record.Name).ToList();
         if (!names.SequenceEqual(listed))
         {
             throw Refuse(
@@ -128,6 +131,8 @@ internal sealed class MigrationFolder
                 : $"{JournalName} has another order than the numbers of the files. Number the files and their tags in its order."
             );
         }
+
+        return times;
     }
 
     private static MigrationFile ReadFile(string folder, string name, bool isOfDrizzle)

@@ -20,6 +20,9 @@ internal static partial class MigrationSections
         Down,
     }
 
+    /// <summary>Whether a file was written for dbmate or goose.</summary>
+    public static bool HasMarkers(string text) => text.Split('\n').Any(Marker().IsMatch);
+
     /// <summary>Returns the statements of the "up" sections of dbmate and goose, or all of a file without sections.</summary>
     /// <param name="text">The file's content.</param>
     /// <param name="refuse">Creates the error for a line, from 1, and a reason.</param>
@@ -28,6 +31,7 @@ internal static partial class MigrationSections
         var (splitter, section) = (new StatementSplitter(), Section.None);
         List<ScriptStatement> statements = [];
         int? suspect = null;
+        var hasUp = false;
         foreach (var (index, line) in text.Split('\n').Index())
         {
             var marker = Marker().Match(line).Groups["name"].Value.ToUpperInvariant();
@@ -48,7 +52,9 @@ internal static partial class MigrationSections
                 ("" or "STATEMENTBEGIN" or "STATEMENTEND" or "NO TRANSACTION", _) or (_, Section.Down) => section,
                 _ => throw refuse(index + 1, "This annotation is not supported. Remove it, and write what it means as plain SQL."),
             };
-            suspect ??= section == Section.None && ForeignDown().IsMatch(line) ? index + 1 : null;
+            var mayEnd = section == Section.None && (hasUp || statements.Count > 0 || splitter.HasBegun);
+            suspect ??= mayEnd && ForeignDown().IsMatch(line) ? index + 1 : null;
+            hasUp |= ForeignUp().IsMatch(line);
 
             // The splitter gets each line break, because it counts the lines.
             foreach (var (position, part) in (section == Section.Down ? "\n" : line + "\n").Split(Breakpoint).Index())
@@ -76,10 +82,10 @@ internal static partial class MigrationSections
     [GeneratedRegex(@"^\s*--\s*(migrate:(?<name>up|down)\b|\+goose\s+(?<name>.*\S))", RegexOptions.IgnoreCase)]
     private static partial Regex Marker();
 
+    [GeneratedRegex(@"^\s*--\W*([a-z]+\W+)?ups?\b", RegexOptions.IgnoreCase)]
+    private static partial Regex ForeignUp();
+
     /// <summary>The markers of sql-migrate, node-sqlite, MyBatis, Play and tern, and similar ones.</summary>
-    [GeneratedRegex(
-        @"^\s*--(\W*([a-z]+\W+)?(downs?|undo|rollback)(\s+(migration|notransaction))?\W*$|.*\bdrop below\b)",
-        RegexOptions.IgnoreCase
-    )]
+    [GeneratedRegex(@"^\s*--(\W*(migrat\w+\W+)?(downs?|undo|rollback)\b|\W*[a-z]+\W+down\W*$|.*\bdrop below\b)", RegexOptions.IgnoreCase)]
     private static partial Regex ForeignDown();
 }

@@ -153,7 +153,7 @@ internal sealed class MigrationTransaction
     {
         // In a rehearsal, the check at the end also replaces the commit's check of deferred foreign keys.
         var (keys, checksEnd) = (new ForeignKeyCheck(connection), _database.ForeignKeys && (file.TurnsForeignKeysOff || _isRehearsal));
-        await (checksEnd ? keys.AcceptOrphansAsync(cancellation) : Task.CompletedTask);
+        checksEnd = checksEnd && (await keys.TryAcceptOrphansAsync(cancellation) || file.TurnsForeignKeysOff);
         List<Step> unsent = [];
         var hasTurnedOff = false;
         foreach (var step in steps)
@@ -170,18 +170,23 @@ internal sealed class MigrationTransaction
                 if (await keys.FindDependentAsync(statement.DroppedTable!, cancellation) is { } child)
                 {
                     throw new MigrationException(
-                        $"{step.Place}: Dropping \"{statement.DroppedTable}\" would delete or change rows of \"{child}\". To rebuild the table, begin the "
-                            + "file with PRAGMA foreign_keys = OFF. To lose those rows, delete them first."
+                        $"{step.Place}: Dropping \"{statement.DroppedTable}\" would delete or change rows of \"{child}\". To rebuild "
+                            + "the table, begin the file with PRAGMA foreign_keys = OFF. To lose those rows, delete them first."
                     );
                 }
             }
 
-            unsent.Add(step);
-
             // At the end of the file, it would be too late: a new row may have taken the key of a deleted one, with its children.
             if (_firstWithoutKeys is not null && (dropsWithKeys || statement is { ExpectsForeignKeys: true, MayCascade: true }))
             {
+                await SendAsync();
+                await keys.ForgetMendedAsync(cancellation);
+                unsent.Add(step);
                 await RequireParentsAsync(step.Place);
+            }
+            else
+            {
+                unsent.Add(step);
             }
         }
 
@@ -211,9 +216,11 @@ internal sealed class MigrationTransaction
             {
                 var advice =
                     _firstWithoutKeys is null ? ""
-                    : hasTurnedOff ? " Foreign keys stay off until the end of the file, so its later statements do not cascade."
-                    : $" The rehearsal has no foreign keys after {_firstWithoutKeys.Record.Name}. If this file relies on ON DELETE, ON UPDATE "
-                        + "or deferred keys, apply the earlier files, and check again.";
+                    : hasTurnedOff
+                        ? " Foreign keys stay off until the end of the file, so its later statements do not cascade. Put those that must "
+                            + "into a file that begins with PRAGMA foreign_keys = ON."
+                    : $" The rehearsal has no foreign keys after {_firstWithoutKeys.Record.Name}. If this file relies on "
+                        + "ON DELETE, ON UPDATE or deferred keys, apply the earlier files, and check again.";
                 throw new MigrationException($"{place}: {orphan}{advice}");
             }
         }

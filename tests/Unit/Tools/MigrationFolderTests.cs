@@ -37,7 +37,7 @@ public sealed class MigrationFolderTests : IDisposable
     [Fact]
     public void Of_a_pair_for_golang_migrate_4_only_the_up_file_counts()
     {
-        Write("1_a.up.sql", "1_a.down.sql", "2_b.up.sql");
+        Write("1_a.up.sql", "1_a.down.sql", "2_b.up.sql", "2_b.up.sql.bak");
 
         Read().Files.Select(file => file.Record.Name).Should().Equal("1_a.up.sql", "2_b.up.sql");
     }
@@ -50,7 +50,7 @@ public sealed class MigrationFolderTests : IDisposable
     public void The_files_must_be_those_in_the_journal_of_drizzle_kit_0_31(string tags, string? message)
     {
         Write("0000_a.sql", "0001_old.sql", "meta/_journal.json");
-        var journal = JsonSerializer.Serialize(new { entries = tags.Split(' ').Select(tag => new { tag }) });
+        var journal = JsonSerializer.Serialize(new { entries = tags.Split(' ').Select(tag => new { tag, when = 1 }) });
         File.WriteAllText(Path.Combine(_folder.FullName, "meta/_journal.json"), journal);
 
         (Record.Exception(Read)?.Message ?? "none").Should().Match(message ?? "none");
@@ -62,6 +62,7 @@ public sealed class MigrationFolderTests : IDisposable
     [InlineData("-- +goose NO TRANSACTION\n-- +goose up\nSELECT 1;\n-- +goose Down\nSELECT 2;", "3: SELECT 1")]
     [InlineData("-- +goose Up\n-- +goose StatementBegin\nSELECT 1\n-- +goose StatementEnd\nSELECT 2;", "3: SELECT 1, 5: SELECT 2")]
     [InlineData("SELECT 1;\n-- Rollback:\n-- SELECT 2;", "1: SELECT 1")]
+    [InlineData("-- Rollback:\n-- SELECT 2;\nSELECT 1;", "3: SELECT 1")]
     public void Only_the_up_sections_of_dbmate_2_and_goose_3_count(string text, string statements) =>
         string.Join(", ", new MigrationFile(1, "a.sql", text).Statements.Select(s => $"{s.Line}: {s.Statement.Sql}"))
             .Should()
@@ -72,9 +73,9 @@ public sealed class MigrationFolderTests : IDisposable
     [InlineData("SELECT 1;\n-- +goose Down", "a.sql:2: This \"down\" section follows no*")]
     [InlineData("-- +goose Up\n-- +goose ENVSUB ON", "a.sql:2: This annotation is not supported*")]
     [InlineData("-- +migrate Up\n-- +migrate Down\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
-    [InlineData("-- Up\n-- Down\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
-    [InlineData("-- //@UNDO\nDROP TABLE t", "a.sql:1: *another tool's \"down\" section*")]
-    [InlineData("---- create above / drop below ----\nDROP TABLE t", "a.sql:1: *another tool's \"down\" section*")]
+    [InlineData("-- Up\n-- Down Migration (rollback)\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
+    [InlineData("SELECT 1;\n-- //@UNDO\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
+    [InlineData("SELECT 1;\n---- create above / drop below ----\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
     public void Sections_that_are_not_understood_are_refused(string text, string message) =>
         FluentActions.Invoking(() => new MigrationFile(1, "a.sql", text)).Should().Throw<ToolException>().WithMessage(message);
 

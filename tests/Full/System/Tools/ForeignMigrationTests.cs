@@ -34,7 +34,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
 
     [Theory]
     [InlineData("Wrangler 4", "d1_migrations(name)", "('0001_t.sql'), ('0002_cents.sql')")]
-    [InlineData("drizzle-orm 0.44", "__drizzle_migrations(hash)", "('a'), ('b')")]
+    [InlineData("drizzle-orm 0.44", "__drizzle_migrations(created_at)", "(10), (20)")]
     [InlineData("Prisma 6", "_prisma_migrations(migration_name, finished_at)", "('0001_t', 1), ('0002_cents', 1), ('0003_fee', NULL)")]
     [InlineData("SQLx 0.8", "_sqlx_migrations(version, success)", "(1, 1), (2, 1)")]
     [InlineData("goose 3", "goose_db_version(version_id, is_applied)", "(0, 1), (1, 1), (2, 1), (3, 1), (3, 0)")]
@@ -107,6 +107,45 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
         (await _shops.QueryAsync("SELECT * FROM p, c")).Should().Be("a,1,1");
     }
 
+    [Theory]
+    [InlineData("CASCADE", "-- migrate:up\n" + Rebuild, "a,1")]
+    [InlineData("CASCADE", "-- +goose Up\nINSERT OR REPLACE INTO p VALUES (1);", "a,1")]
+    [InlineData("CASCADE", "-- +goose Up\n" + On + "DELETE FROM p;", "a,0")]
+    [InlineData("NO ACTION", "PRAGMA defer_foreign_keys=on;" + Rebuild + "PRAGMA defer_foreign_keys=off;", "a,1")]
+    public async Task Files_of_dbmate_2_goose_3_and_D1_keep_children_unless_they_ask_for_keys(string action, string file, string count)
+    {
+        await CreateAsync(Tables.Replace("CASCADE", action));
+        _shops.Write("1.sql", file);
+
+        await _shops.MigrateAsync(Success, "--check");
+        await _shops.MigrateAsync(Success);
+
+        (await _shops.QueryAsync("SELECT count(*) FROM c")).Should().Be(count);
+    }
+
+    [Theory]
+    [InlineData("CREATE TABLE d1_migrations(name)")]
+    [InlineData("CREATE TABLE __drizzle_migrations AS SELECT 20 AS created_at")]
+    public async Task A_baseline_records_no_file_that_the_other_tool_has_not_applied(string history)
+    {
+        await CreateAsync(history);
+        Directory.CreateDirectory(Path.Combine(_shops.Folder, "meta"));
+        _shops.Write("meta/_journal.json", """{"entries":[{"tag":"10","when":10}]}""");
+        _shops.Write("10.sql", "CREATE TABLE t(a)");
+
+        (await _shops.MigrateAsync(Failure, "--baseline", "10")).Should().Contain("10.sql was not applied");
+        (await _shops.MigrateAsync(WrongUsage, "--baseline", "1")).Should().Contain("must be the number of a file");
+    }
+
+    [Fact]
+    public async Task A_foreign_key_without_a_unique_parent_does_not_fail_the_check_of_another_table()
+    {
+        await CreateAsync("CREATE TABLE p(a); CREATE TABLE c(a REFERENCES p(a)); CREATE TABLE t(x)");
+        _shops.Write("1.sql", "INSERT INTO t VALUES (1)");
+
+        (await _shops.MigrateAsync(Success, "--check")).Should().Contain("1 would succeed");
+    }
+
     [Fact]
     public async Task An_old_orphan_is_not_blamed_on_a_file_but_a_new_one_is()
     {
@@ -118,6 +157,8 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
 
         _shops.Write("2.sql", Off + "DELETE FROM p");
         (await _shops.MigrateAsync(Failure)).Should().StartWith("2.sql: FOREIGN KEY constraint failed: a row of \"c\"");
+        _shops.Write("2.sql", Off + "DELETE FROM c WHERE p = 9;" + On + "DELETE FROM p; INSERT INTO p(x) VALUES ('new')");
+        (await _shops.MigrateAsync(Failure)).Should().StartWith("2.sql:1: FOREIGN KEY constraint failed");
     }
 
     [Fact]
