@@ -38,7 +38,7 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
     public string? Refusal =>
         IsEmpty
             ? null
-            : $"Another tool has migrated this database; see its table {Table}. To continue from there, run this command once with --baseline "
+            : $"Another tool has migrated this database; see its table {Table}. To continue, run this command once with --baseline "
                 + (
                     Applied is [.., var last]
                         ? FormattableString.Invariant($"{last}.")
