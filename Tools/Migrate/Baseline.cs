@@ -1,5 +1,4 @@
 using DistDb.Data;
-using DistDb.Tools.Client;
 using static System.FormattableString;
 
 namespace DistDb.Tools.Migrate;
