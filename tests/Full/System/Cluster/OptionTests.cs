@@ -104,6 +104,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("migrate {folder} --databases main --check", "1 would succeed");
         await ShouldPrintAsync("migrate {folder} --databases main --parallel 2 --keep-going", "1 migrated");
         await ShouldPrintAsync("migrate {folder} --databases main --status", "1_notes.sql");
+        await ShouldPrintAsync("migrate {folder} --databases main --baseline 1", "1 recorded");
         await ShouldPrintAsync("status", "node");
         await ShouldPrintAsync("status --csv", ",");
         await ShouldPrintAsync("health", "ready");

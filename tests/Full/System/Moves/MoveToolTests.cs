@@ -324,7 +324,9 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
             .Be("moved");
         (await SendAsync(Source, "main", "CREATE DATABASE copied TEMPLATE told")).Code.Should().Be("no_such_database");
         (await SendAsync(Source, "main", "CREATE DATABASE told TEMPLATE main")).Code.Should().Be("conflict");
-        (await Source.Master.GetAsync("/databases")).Text.Should().NotContain("told");
+        var listed = (await Source.Master.GetAsync("/databases")).Json;
+        listed.GetProperty("databases").GetRawText().Should().NotContain("told");
+        listed.GetProperty("moved").GetRawText().Should().Contain("\"told\"");
         (await following.Awaiting(c => c.QueryAsync("SELECT * FROM t", transaction: reading)).Should().ThrowAsync<DistDbException>())
             .Which.Should()
             .Match<DistDbException>(e => e.Code == "transaction_lost" && e.IsTransient);
