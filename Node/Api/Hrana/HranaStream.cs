@@ -242,6 +242,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
         var (key, keyOutside) = (KeyOf(shape, request), KeyOutside(shape, request));
+        if (_commitKey is not null && shape.Control is { Verb: TransactionVerb.Savepoint, Name: var name } && _session.IsOutermost(name!))
+        {
+            // In an attempt that skips this savepoint, its RELEASE commits the transaction, which has begun with the same name.
+            _mayDiffer = _mayBeOutside = true;
+        }
+
         var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
 

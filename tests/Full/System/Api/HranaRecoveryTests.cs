@@ -168,6 +168,8 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [InlineData("optional_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;COMMIT", true, "1")]
     [InlineData("optional_last_rollback", "BEGIN IMMEDIATE;WRITE;TEST;ROLLBACK?;COMMIT", true, "0")]
     [InlineData("second_begin", "BEGIN IMMEDIATE;INSERT OR ROLLBACK INTO valid SELECT text FROM input;BEGIN;WRITE;COMMIT", false, "1")]
+    [InlineData("optional_savepoint", "SAVEPOINT a;TEST;SAVEPOINT a?;RELEASE a;WRITE;ROLLBACK", true, "0")]
+    [InlineData("optional_last_savepoint", "SAVEPOINT a;WRITE;TEST;SAVEPOINT a?;RELEASE a;ROLLBACK", true, "0")]
     [InlineData("optional_begin", "TEST;BEGIN IMMEDIATE?;WRITE;ROLLBACK", true, "0")]
     public async Task Attempt_whose_transaction_has_other_bounds_changes_nothing(
         string database,
