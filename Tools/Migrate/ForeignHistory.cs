@@ -21,11 +21,13 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
         ("_sqlx_migrations", "success", "max(version = f.value AND success)"),
         ("goose_db_version", "is_applied", "sum(iif(is_applied, 1, -1) * (version_id = f.value)) > 0"),
         // golang-migrate, and then dbmate.
-        ("schema_migrations", "dirty", "max(version - dirty >= f.value)"),
+        ("schema_migrations", "dirty", "max(version >= f.value)"),
         ("schema_migrations", "version", "max(CAST(version AS INTEGER) = f.value)"),
     ];
 
-    /// <summary>EF Core's table is left out: its scripts add their own rows to it, so a repeated one fails.</summary>
+    private const string EfCoreTable = "__EFMigrationsHistory";
+
+    /// <summary>In these patterns, an underscore is any character, so they also find EF Core's table.</summary>
     private const string TablesSql = """
         SELECT m.name, c.name FROM sqlite_master AS m, pragma_table_info(m.name) AS c
         WHERE m.type = 'table' AND m.rootpage > 0 AND (
@@ -47,6 +49,7 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
 
     /// <summary>Reads the history of a database that has no table of ours; null if it has none.</summary>
     /// <exception cref="DistDbException">A query failed.</exception>
+    /// <exception cref="InvalidDataException">The other tool does not know whether its last file was applied.</exception>
     public static async Task<ForeignHistory?> ReadAsync(DistDbConnection connection, MigrationFolder folder, CancellationToken cancellation)
     {
         var columns = (await connection.QueryAsync(TablesSql, cancellation)).Rows.ToLookup(row => row[0].Text, row => row[1].Text);
@@ -64,19 +67,63 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
             var quoted = Data.Core.SqlName.Quote(table);
             if ((await connection.QueryAsync($"SELECT 1 FROM {quoted} LIMIT 1", cancellation)).Rows.Count > 0)
             {
+                if (
+                    columns[table].Contains("dirty")
+                    && (await connection.QueryAsync($"SELECT 1 FROM {quoted} WHERE dirty LIMIT 1", cancellation)).Rows is [_]
+                )
+                {
+                    throw new InvalidDataException(
+                        $"The table {table} marks its last migration as dirty, so that may be partly applied. Complete or undo it, correct "
+                            + "the table, and then use --baseline."
+                    );
+                }
+
                 var times = $"[{string.Join(',', folder.JournalTimes)}]";
                 var sql =
                     "SELECT f.value FROM (SELECT key, value, ? ->> key AS time FROM json_each(?)) AS f "
                     + $"WHERE (SELECT {condition} FROM {quoted}) ORDER BY f.key";
                 return new(
                     table,
-                    condition is null
-                        ? null
+                    table == EfCoreTable ? await ReadEfCoreAsync(connection, folder, cancellation)
+                        : condition is null ? null
                         : (await connection.QueryAsync(sql, cancellation, times, numbers)).Rows.ConvertAll(row => row[0].Integer)
                 );
             }
         }
 
         return tables.FirstOrDefault(table => table.Condition is not null).Key is { } empty ? new(empty, [], IsEmpty: true) : null;
+    }
+
+    /// <summary>The numbers of the folder's scripts that EF Core has recorded; null if a file is no such script.</summary>
+    private static async Task<List<long>?> ReadEfCoreAsync(
+        DistDbConnection connection,
+        MigrationFolder folder,
+        CancellationToken cancellation
+    )
+    {
+        List<long> applied = [];
+        foreach (var file in folder.Files)
+        {
+            if (file.Statements.LastOrDefault(statement => statement.FilledTable == EfCoreTable) is not { Statement.Sql: var insert })
+            {
+                return null;
+            }
+
+            if (
+                (
+                    await connection.QueryAsync(
+                        $"SELECT 1 FROM {EfCoreTable} WHERE instr(?, quote(MigrationId)) LIMIT 1",
+                        cancellation,
+                        insert
+                    )
+                ).Rows
+                is [_]
+            )
+            {
+                applied.Add(file.Record.Number);
+            }
+        }
+
+        return applied;
     }
 }

@@ -74,6 +74,13 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
         return null;
     }
 
+    /// <summary>Whether an <c>INSERT</c> into a table may delete or change other rows, through a trigger or a conflict clause.</summary>
+    public async Task<bool> HasSideEffectsAsync(string table, CancellationToken cancellation)
+    {
+        const string Sql = "SELECT 1 FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE AND (type = 'trigger' OR sql LIKE '%REPLACE%')";
+        return (await connection.QueryAsync(Sql, cancellation, table)).Rows.Count > 0;
+    }
+
     private async Task<Dictionary<(string Table, string Parent), long>> CountAsync(CancellationToken cancellation) =>
         (await connection.QueryAsync(OrphansSql, cancellation)).Rows.ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
 }

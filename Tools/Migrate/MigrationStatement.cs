@@ -14,6 +14,9 @@ internal sealed record MigrationStatement(BoundStatement Statement, int? Line = 
     /// <summary>The table of <c>DROP TABLE</c>; null for other statements.</summary>
     public string? DroppedTable { get; } = FindDropped(new(Statement.Sql));
 
+    /// <summary>The table or view of <c>INSERT INTO</c>; null for other statements.</summary>
+    public string? FilledTable { get; } = Statement.ChangesRows ? FindFilled(new(Statement.Sql)) : null;
+
     /// <summary>Whether it names a way to delete a row or change its key, which foreign keys would pass on to other tables.</summary>
     public bool MayCascade { get; } =
         Statement.ChangesRows && Array.Exists(["DELETE", "UPDATE", "REPLACE"], word => new SqlTokens(Statement.Sql).SkipPast(word));
@@ -63,6 +66,13 @@ internal sealed record MigrationStatement(BoundStatement Statement, int? Line = 
         }
 
         _ = tokens.TakeKeyword("IF") && tokens.TakeKeyword("EXISTS");
+        return TakeTable(ref tokens);
+    }
+
+    private static string? FindFilled(SqlTokens tokens) => tokens.SkipPast("INTO") ? TakeTable(ref tokens) : null;
+
+    private static string TakeTable(ref SqlTokens tokens)
+    {
         var name = tokens.Take().Text;
         return tokens.TakeSymbol('.') ? tokens.Take().Text : name;
     }

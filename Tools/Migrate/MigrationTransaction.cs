@@ -177,7 +177,7 @@ internal sealed class MigrationTransaction
             }
 
             // At the end of the file, it would be too late: a new row may have taken the key of a deleted one, with its children.
-            if (_firstWithoutKeys is not null && (dropsWithKeys || statement is { ExpectsForeignKeys: true, MayCascade: true }))
+            if (_firstWithoutKeys is not null && (dropsWithKeys || (statement.ExpectsForeignKeys && await MayCascadeAsync(statement))))
             {
                 await SendAsync();
                 await keys.ForgetMendedAsync(cancellation);
@@ -207,6 +207,17 @@ internal sealed class MigrationTransaction
             }
 
             unsent.Clear();
+        }
+
+        async Task<bool> MayCascadeAsync(MigrationStatement statement)
+        {
+            if (statement is not { MayCascade: false, FilledTable: { } table })
+            {
+                return statement.MayCascade;
+            }
+
+            await SendAsync();
+            return await keys.HasSideEffectsAsync(table, cancellation);
         }
 
         async Task RequireParentsAsync(string place)

@@ -14,6 +14,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     private const string Rebuild =
         "CREATE TABLE n(id INTEGER PRIMARY KEY, x); INSERT INTO n(id) SELECT id FROM p; DROP TABLE p; ALTER TABLE n RENAME TO p;";
 
+    private const string Purge = "CREATE TABLE purge(a); CREATE TRIGGER t AFTER INSERT ON purge BEGIN DELETE FROM p; END;";
     private const string Off = "PRAGMA foreign_keys=OFF;";
     private const string On = "PRAGMA foreign_keys=ON;";
 
@@ -57,6 +58,18 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
         (await _shops.QueryAsync("SELECT cents FROM t")).Should().Be("a,501 new,101");
     }
 
+    [Theory]
+    [InlineData("CREATE TABLE __EFMigrationsHistory AS SELECT '1_First' AS MigrationId", "2.sql was not applied")]
+    [InlineData("CREATE TABLE schema_migrations AS SELECT 3 AS version, 1 AS dirty", "may be partly applied")]
+    public async Task A_baseline_is_refused_beyond_the_history_of_EF_Core_10_and_after_a_dirty_file(string history, string reason)
+    {
+        await CreateAsync(history);
+        _shops.Write("1.sql", """INSERT INTO "__EFMigrationsHistory" ("MigrationId") VALUES ('1_First');""");
+        _shops.Write("2.sql", """INSERT INTO "__EFMigrationsHistory" ("MigrationId") VALUES ('2_Second');""");
+
+        (await _shops.MigrateAsync(Failure, "--baseline", "2")).Should().Contain(reason);
+    }
+
     [Fact]
     public async Task An_unknown_history_needs_a_baseline_which_may_precede_all_files()
     {
@@ -94,6 +107,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     [InlineData("SET NULL", "DROP TABLE IF EXISTS main.[P]", "Dropping \"P\" would delete or change rows of \"c\"")]
     [InlineData("CASCADE", Off + Rebuild + On + "DELETE FROM p; INSERT INTO p(x) VALUES('new');", "FOREIGN KEY constraint failed")]
     [InlineData("CASCADE", """CREATE TABLE n(id, b); INSERT INTO n("id","b") SELECT "id","b" FROM p""", "no such column: b")]
+    [InlineData("CASCADE", Off + On + Purge + "INSERT INTO purge VALUES (1); INSERT INTO p VALUES (1)", "FOREIGN KEY constraint failed")]
     [InlineData("NO ACTION", Rebuild, "FOREIGN KEY constraint failed")]
     public async Task A_file_that_would_change_other_data_fails_in_the_check_and_in_the_run(string action, string file, string reason)
     {
