@@ -14,7 +14,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
 {
     private static readonly TimeSpan _retryTime = TimeSpan.FromSeconds(30);
 
-    /// <summary>Enough to find a rejected row among some millions.</summary>
+    /// <summary>How long the line of a rejected row is searched. After that, the error has no line.</summary>
     private static readonly TimeSpan _searchTimeMax = TimeSpan.FromMinutes(1);
 
     private string DraftName { get; } = $"{table}_import_{Guid.NewGuid().ToString("n")[..8]}";
@@ -81,9 +81,16 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         }
         catch (DistDbException e) when (e.Code is "constraint" or "sql_error")
         {
-            if (await FindRejectedAsync(connection, insert, count, e, cancellation) is { } position)
+            try
             {
-                throw Rejected(FormattableString.Invariant($"line {FindLine(position)}: {e.Message}"));
+                if (await FindRejectedAsync(connection, insert, count, e, cancellation) is { } position)
+                {
+                    throw Rejected(FormattableString.Invariant($"line {FindLine(position)}: {e.Message}"));
+                }
+            }
+            catch (DistDbException search)
+            {
+                e.Advice = $"The row's line could not be found ({search.Code}).";
             }
 
             throw;
