@@ -23,22 +23,11 @@ internal static class Program
         try
         {
             SqliteLibrary.Initialize();
+            EnvironmentFile.Load();
         }
-        catch (DllNotFoundException e)
+        catch (Exception e) when (e is DllNotFoundException or ToolException)
         {
             await Console.Error.WriteLineAsync($"distdb: {e.Message}");
-            return ExitCode.Failure;
-        }
-
-        try
-        {
-            DotNetEnv.Env.NoClobber().Load();
-        }
-        catch (Exception e)
-        {
-            // The parser's message quotes the file, which may contain secrets.
-            var reason = e is IOException or UnauthorizedAccessException ? e.Message : "Each line must have the form NAME=value.";
-            await Console.Error.WriteLineAsync($"distdb: The file .env cannot be read. {reason}");
             return ExitCode.Failure;
         }
 

@@ -50,6 +50,11 @@ internal abstract class HostSystem
     /// <exception cref="IOException">It failed.</exception>
     public abstract void Publish(string draft, string path);
 
+    /// <summary>Whether a file belongs to neither this user nor the administrator. On Unix, also if all users may change it.</summary>
+    /// <exception cref="IOException">It cannot be examined.</exception>
+    /// <exception cref="UnauthorizedAccessException">It cannot be read.</exception>
+    public abstract bool IsControlledByOthers(string path);
+
     /// <summary>Converts a <c>time_t</c> to a <c>struct tm</c> in the time zone of the process, as a C program does.</summary>
     /// <returns>Whether it succeeded.</returns>
     public abstract bool TrySplitLocalTime(nint time, nint parts);

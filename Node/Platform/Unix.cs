@@ -1,3 +1,4 @@
+using System.Formats.Tar;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
@@ -64,6 +65,15 @@ internal class Unix : HostSystem
         }
     }
 
+    public override bool IsControlledByOthers(string path)
+    {
+        var target = File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName ?? path;
+        return IsForeign(OwnerOf(path)) || IsForeign(OwnerOf(target)) || File.GetUnixFileMode(target).HasFlag(UnixFileMode.OtherWrite);
+
+        static bool IsForeign(uint owner) =>
+            owner != 0 && owner != LibC.GetEffectiveUser() && $"{owner}" != Environment.GetEnvironmentVariable("SUDO_UID");
+    }
+
     public override bool TrySplitLocalTime(nint time, nint parts) => LibC.SplitLocalTime(time, parts) != 0;
 
     public override void RestrictNewFiles()
@@ -85,4 +95,21 @@ internal class Unix : HostSystem
 
     /// <summary>Makes the system call that syncs a file. Returns 0, or sets the last error.</summary>
     protected virtual int CallSync(SafeFileHandle file, bool onlyData) => LibC.Sync(file);
+
+    /// <summary>
+    /// The user id of a small file, or of a link itself. .NET reveals it only in a tar entry, and the layout of <c>struct stat</c> differs
+    /// for each system and processor.
+    /// </summary>
+    private static uint OwnerOf(string path)
+    {
+        using var archive = new MemoryStream();
+        using (var writer = new TarWriter(archive, leaveOpen: true))
+        {
+            writer.WriteEntry(path, "file");
+        }
+
+        archive.Position = 0;
+        using var reader = new TarReader(archive);
+        return (uint)reader.GetNextEntry()!.Uid;
+    }
 }

@@ -2,6 +2,8 @@ using System.Diagnostics;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Runtime.Versioning;
+using System.Security.AccessControl;
+using System.Security.Principal;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 
@@ -23,6 +25,17 @@ internal sealed partial class Windows : HostSystem
     public override string LibraryExtension => ".dll";
 
     public override bool CanRemoveOpenFiles => false;
+
+    public override bool IsControlledByOthers(string path)
+    {
+        using var user = WindowsIdentity.GetCurrent();
+        return new FileInfo(path).GetAccessControl(AccessControlSections.Owner).GetOwner(typeof(SecurityIdentifier))
+                is SecurityIdentifier owner
+            && owner != user.User
+            && owner != user.Owner
+            && !owner.IsWellKnown(WellKnownSidType.BuiltinAdministratorsSid)
+            && !owner.IsWellKnown(WellKnownSidType.LocalSystemSid);
+    }
 
     public override void SyncFile(SafeFileHandle file, string path, bool onlyData)
     {

@@ -1,0 +1,54 @@
+using DistDb.Node.Platform;
+
+namespace DistDb.Tools;
+
+/// <summary>The file <c>.env</c> in the working folder. It has the settings that neither the command line nor the environment has.</summary>
+internal static class EnvironmentFile
+{
+    private const string Name = ".env";
+    private const string FileSuffix = "_FILE";
+
+    /// <summary>Adds its variables to the environment of this process, if the file exists.</summary>
+    /// <exception cref="ToolException">It cannot be read, or another user controls it.</exception>
+    public static void Load()
+    {
+        try
+        {
+            if (!File.Exists(Name))
+            {
+                return;
+            }
+
+            // In a shared folder such as /tmp, its DISTDB_URL would get this user's token.
+            if (HostSystem.Current.IsControlledByOthers(Path.GetFullPath(Name)))
+            {
+                throw new ToolException(
+                    $"The file {Path.GetFullPath(Name)} belongs to another user, or all users can change it, so its settings could send "
+                        + "your token to any address. Nothing was done; use another folder, or correct the file's owner and permissions.",
+                    ExitCode.Failure
+                );
+            }
+
+            foreach (var (name, value) in DotNetEnv.Env.NoEnvVars().NoClobber().Load().Where(pair => !IsOverridden(pair.Key)).ToList())
+            {
+                Environment.SetEnvironmentVariable(name, value);
+            }
+        }
+        catch (Exception e) when (e is not ToolException)
+        {
+            // The parser's message quotes the file, which may contain secrets.
+            var reason = e is IOException or UnauthorizedAccessException ? e.Message : "Each line must have the form NAME=value.";
+            throw new ToolException($"The file {Name} cannot be read. {reason}", ExitCode.Failure);
+        }
+    }
+
+    /// <summary>
+    /// Whether the environment has a setting. A secret has two variables, such as DISTDB_TOKEN and DISTDB_TOKEN_FILE, and either counts.
+    /// Otherwise a user who tries a token for reading in the folder of <c>distdb init</c> would act as its admin.
+    /// </summary>
+    private static bool IsOverridden(string name)
+    {
+        var twin = name.EndsWith(FileSuffix, StringComparison.Ordinal) ? name[..^FileSuffix.Length] : name + FileSuffix;
+        return Environment.GetEnvironmentVariable(name) is not null || Environment.GetEnvironmentVariable(twin) is { Length: > 0 };
+    }
+}
