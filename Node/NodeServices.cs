@@ -156,7 +156,7 @@ internal static class NodeServices
         services.AddSingleton<HranaBackend>();
         services.AddSingleton<BackupEndpoints>();
         services.AddSingleton<StreamStore>();
-        services.AddSingleton<StreamOwnerProxy>();
+        services.AddSingleton<NodeProxy>();
         services.AddSingleton<ClusterPoll>();
         HealthEndpoints.AddChecks(services);
         services.AddSingleton(provider => new MachineMonitor(

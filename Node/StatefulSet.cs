@@ -1,5 +1,6 @@
 using System.Net.Http.Headers;
 using System.Text.Json;
+using DistDb.Data.Core;
 using DistDb.Node.Tls;
 
 namespace DistDb.Node;

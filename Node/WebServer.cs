@@ -100,6 +100,8 @@ internal static class WebServer
         // Must come before access control, because a browser's preflight requests have no token.
         app.UseWhen(context => context.Request.Headers.Origin.Count > 0, UseCors);
 
+        // Must come before access control: "invalid token" would hide that the client has reached another cluster.
+        Use<ClusterTopology>(app, topology => (context, next) => ClusterGuard.InvokeAsync(topology.ClusterId, context, next));
         Use<AccessControl>(app, access => access.InvokeAsync);
         app.Use(RequestErrors.InvokeAsync);
         Use<ClusterTopology>(app, topology => (context, next) =>

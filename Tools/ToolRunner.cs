@@ -44,13 +44,9 @@ internal static class ToolRunner
                 {
                     return Fail(parsed, e.Message, ExitCode.WrongUsage);
                 }
-                catch (NodeUnreachableException e)
+                catch (NodeFailure e)
                 {
-                    return Fail(parsed, $"{e.Message}.", ExitCode.Unreachable);
-                }
-                catch (NodeProblemException e)
-                {
-                    return Fail(parsed, e.Message, ExitCode.Failure);
+                    return Fail(parsed, e.Message, e.UnreachableReason is null ? ExitCode.Failure : ExitCode.Unreachable);
                 }
                 catch (DistDbException e)
                 {

@@ -1,3 +1,4 @@
+using DistDb.Data;
 using DistDb.Tools;
 using DistDb.Tools.Bench;
 using DistDb.Tools.Client;
@@ -14,7 +15,7 @@ internal sealed class Benchmark(Uri url, TimeSpan warmUp, TimeSpan time, TextWri
     private static readonly TimeSpan _requestTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Runs all measurements.</summary>
-    /// <exception cref="NodeException">The cluster could not be prepared, or its status is not available.</exception>
+    /// <exception cref="NodeFailure">The cluster could not be prepared, or its status is not available.</exception>
     public async Task<IReadOnlyList<Measurement>> RunAsync(
         string dataFolder,
         IReadOnlyList<Operation> operations,

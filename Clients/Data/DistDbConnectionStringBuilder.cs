@@ -2,6 +2,7 @@ using System.Collections;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
@@ -22,6 +23,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     private const string ForeignKeysKey = "Foreign Keys";
     private const string OfflineKey = "Offline";
     private const string TrustedKey = "Trusted Servers";
+    private const string DowngradeKey = "Allow Downgrade";
 
     private const int TimeoutDefault = 30;
 
@@ -37,6 +39,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         ForeignKeysKey,
         OfflineKey,
         TrustedKey,
+        DowngradeKey,
     ];
 
     private static readonly Dictionary<string, string> _names = new(StringComparer.OrdinalIgnoreCase)
@@ -59,6 +62,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         [OfflineKey] = OfflineKey,
         [TrustedKey] = TrustedKey,
         ["TrustedServers"] = TrustedKey,
+        [DowngradeKey] = DowngradeKey,
+        ["AllowDowngrade"] = DowngradeKey,
     };
 
     /// <summary>Creates a connection string with default values.</summary>
@@ -150,6 +155,16 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[TrustedKey] = value;
     }
 
+    /// <summary>
+    /// Whether <see cref="TrustedServers"/> may have plain http although <see cref="Servers"/> have https. After a move, the token and the
+    /// data are then not encrypted. Default: false.
+    /// </summary>
+    public bool AllowDowngrade
+    {
+        get => Text(DowngradeKey) is { } text && bool.Parse(text);
+        set => this[DowngradeKey] = value;
+    }
+
     /// <inheritdoc/>
     public override ICollection Keys => _keys;
 
@@ -175,6 +190,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 ForeignKeysKey => ForeignKeys,
                 OfflineKey => Offline,
                 TrustedKey => TrustedServers!,
+                DowngradeKey => AllowDowngrade,
                 _ => CommandTimeout,
             };
         set
@@ -224,6 +240,14 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 $"The connection string's \"{OfflineKey}\" needs a single address in \"{ServersKey}\", as each node has its own outbox."
             );
         }
+
+        if (!AllowDowngrade && TrustedAddresses is [var trusted, ..] && NodeAddress.IsDowngrade(ServerAddresses[0], trusted))
+        {
+            throw new ArgumentException(
+                $"The connection string's \"{ServersKey}\" have https, but its \"{TrustedKey}\" have http, so they would get the token in "
+                    + $"plain text. Use https, or add \"{DowngradeKey}=true\"."
+            );
+        }
     }
 
     private string? Text(string key) => base.TryGetValue(key, out var value) ? (string)value : null;
@@ -247,7 +271,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local or strong.");
             case ModeKey when text.ToUpperInvariant() is not ("IMMEDIATE" or "CONCURRENT"):
                 throw new ArgumentException($"The connection string's \"{ModeKey}\" is \"{text}\"; use immediate or concurrent.");
-            case ForeignKeysKey or OfflineKey when !bool.TryParse(text, out _):
+            case ForeignKeysKey or OfflineKey or DowngradeKey when !bool.TryParse(text, out _):
                 throw new ArgumentException($"The connection string's \"{name}\" is \"{text}\"; use true or false.");
             case TimeoutKey when !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _):
                 throw new ArgumentException(
@@ -258,24 +282,13 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
 
     private static Uri[] ReadServers(string key, string text)
     {
-        var servers = text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-            .Select(server => ReadServer(key, server))
-            .ToArray();
-        return servers.Length == 0 ? throw new ArgumentException($"The connection string's \"{key}\" is empty.")
-            : servers.Select(server => server.Scheme).Distinct().Count() > 1
-                ? throw new ArgumentException(
-                    $"The connection string's \"{key}\" has both http and https addresses; use only one "
-                        + "of them, so that a token is never sent over plain http."
-                )
-            : servers;
+        try
+        {
+            return NodeAddress.ParseList(text);
+        }
+        catch (FormatException e)
+        {
+            throw new ArgumentException($"The connection string's \"{key}\" is invalid. {e.Message}", e);
+        }
     }
-
-    private static Uri ReadServer(string key, string text) =>
-        Uri.TryCreate(text, UriKind.Absolute, out var address)
-        && address.Scheme is "http" or "https"
-        && address is { Host.Length: > 0, PathAndQuery: "/", UserInfo: "" }
-            ? address
-            : throw new ArgumentException(
-                $"The connection string's \"{key}\" contains \"{text}\", which is not a valid address. " + "Example: http://127.0.0.1:8080."
-            );
 }

@@ -56,6 +56,9 @@ public sealed class DistDbException : DbException
     /// <summary>The HTTP status that belongs to the <see cref="Code"/>; 0 if no node responded.</summary>
     public int HttpStatus { get; internal init; }
 
+    /// <summary>The failure of the attempt that is reported; null if the provider has found the error itself.</summary>
+    internal NodeFailure? Failure { get; init; }
+
     /// <summary>A sentence that completes the node's message, or null.</summary>
     internal string? Advice { get; set; }
 

@@ -6,6 +6,11 @@ export interface FailoverOptions {
    * sent there. Default: none, so that they fail with the code `moved`.
    */
   trustedServers?: string[];
+  /**
+   * Whether `servers` may have plain http although the client's `url` has https, and `trustedServers` although `servers` have. The token
+   * is then not encrypted. Default: false.
+   */
+  allowDowngrade?: boolean;
   /** How long a request is repeated, in milliseconds. Default: 30,000. */
   timeoutMs?: number;
   /** How long one node may take, in milliseconds. Keep it above the nodes' `--timeout`. Default: 15,000. */
@@ -27,6 +32,6 @@ export class FailoverError extends Error {
 
 /**
  * Returns a `fetch` for `createClient` of `@libsql/client`. It keeps the path of the client's `url`, and replaces its host.
- * @throws {TypeError} There is no server, or an address is invalid.
+ * @throws {TypeError} There is no server, an address is invalid, or `allowDowngrade` is needed.
  */
 export function createFetch(options: FailoverOptions): (input: Request | string | URL, init?: RequestInit) => Promise<Response>;

@@ -28,6 +28,7 @@ export class FailoverError extends Error {
 export function createFetch({
   servers,
   trustedServers = [],
+  allowDowngrade = false,
   timeoutMs = 30_000,
   attemptTimeoutMs = 15_000,
   extendedCodes = false,
@@ -35,6 +36,14 @@ export function createFetch({
 }) {
   const home = { origins: readOrigins('servers', servers ?? []), current: 0 };
   const trusted = trustedServers.length === 0 ? [] : readOrigins('trustedServers', trustedServers);
+  checkEncryption('servers', home.origins[0], 'trustedServers', trusted[0]);
+
+  function checkEncryption(fromOption, from, toOption, to) {
+    if (!allowDowngrade && from.startsWith('https:') && to?.startsWith('http:')) {
+      const problem = `"${fromOption}" has https, but "${toOption}" has http, and would get the token in plain text.`;
+      throw new TypeError(`${problem} Use https, or set "allowDowngrade".`);
+    }
+  }
 
   // The clusters that databases have moved to, by their lists of nodes and by database.
   const [clusters, forwarded] = [new Map(), new Map()];
@@ -73,7 +82,8 @@ export function createFetch({
   return async (input, init) => {
     // Some versions of the client pass the Request of another library, so only its common members are used.
     const request = typeof input === 'string' || input instanceof URL ? new Request(input, init) : input;
-    const { pathname, search } = new URL(request.url);
+    const { origin, pathname, search } = new URL(request.url);
+    checkEncryption('url', origin, 'servers', home.origins[0]);
     const { body, hasBaton, owner } = readBody(request.method === 'POST' ? await request.text() : undefined);
     const headers = new Headers([...request.headers]);
     headers.set('idempotency-key', crypto.randomUUID());
@@ -160,6 +170,11 @@ function readOrigins(option, servers) {
   if (new Set(origins.map(origin => origin.split(':')[0])).size !== 1 || !origins[0].startsWith('http')) {
     // With both schemes, a failover could send the token without TLS.
     throw new TypeError(`"${option}" must be a list of addresses such as http://localhost:8080, either all with http or all with https.`);
+  }
+
+  if ([...servers].some((server, i) => new URL(server).href !== `${origins[i]}/`)) {
+    // If a path such as /db/shop/ were ignored, the requests would change "main".
+    throw new TypeError(`The addresses in "${option}" cannot have a path or a user. Name the database in the client's "url".`);
   }
 
   return origins;

@@ -111,6 +111,9 @@ internal enum FailureCode : byte
 
     /// <summary>A bug in DistDb has made the statement fail on the leader; nothing was changed.</summary>
     Internal = 35,
+
+    /// <summary>The request names another cluster than this node's, and had no effect. Nodes never send this to each other.</summary>
+    WrongCluster = 36,
 }
 
 /// <summary>A failed request, with the information for the client.</summary>

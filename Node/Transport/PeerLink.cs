@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Threading.Channels;
+using DistDb.Data.Core;
 using DistDb.Node.Raft;
 using DistDb.Node.Tls;
 

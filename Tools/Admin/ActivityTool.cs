@@ -34,12 +34,15 @@ internal static class ActivityTool
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 if (parsed.GetValue(cancel) is { } id)
                 {
-                    await cluster.SendAsync(node => cluster.Client.CancelActivityAsync(node, id, cancellation), cancellation);
+                    await cluster.SendAsync(
+                        node => cluster.Client.SendAsync(node, HttpMethod.Delete, "/activity/" + Uri.EscapeDataString(id), cancellation),
+                        cancellation
+                    );
                     await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync($"Cancelled {id}.");
                     return ExitCode.Success;
                 }
 
-                var answer = await cluster.SendAsync(node => cluster.Client.GetActivityAsync(node, cancellation), cancellation);
+                var answer = await cluster.GetAsync<ActivityAnswer>("/activity", cancellation);
                 Show(answer, settings, output);
                 foreach (var (node, detail) in answer.Missing)
                 {

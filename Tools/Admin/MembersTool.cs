@@ -57,7 +57,14 @@ internal static class MembersTool
                     parsed,
                     connection,
                     isChange: true,
-                    (client, node) => client.RemoveMemberAsync(node, parsed.GetValue(id), cancellation),
+                    (client, node) =>
+                        client.SendAsync<MembersAnswer>(
+                            node,
+                            HttpMethod.Delete,
+                            $"/cluster/members/{parsed.GetValue(id)}",
+                            body: null,
+                            cancellation
+                        ),
                     cancellation
                 )
         );
@@ -82,9 +89,11 @@ internal static class MembersTool
                     connection,
                     isChange: true,
                     (client, node) =>
-                        client.MoveMemberAsync(
+                        client.SendAsync<MembersAnswer>(
                             node,
-                            new(parsed.GetValue(id), parsed.GetValue(address)!.GetLeftPart(UriPartial.Authority)),
+                            HttpMethod.Post,
+                            "/cluster/members",
+                            new MemberRequest(parsed.GetValue(id), parsed.GetValue(address)!.GetLeftPart(UriPartial.Authority)),
                             cancellation
                         ),
                     cancellation

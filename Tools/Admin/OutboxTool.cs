@@ -88,7 +88,11 @@ internal static class OutboxTool
                 var id = parsed.GetValue(retry) ?? parsed.GetValue(discard);
                 if (id is null && !parsed.GetValue(retryAll) && !parsed.GetValue(discardAll))
                 {
-                    Show(await client.GetOutboxAsync(node, $"limit={parsed.GetValue(limit)}{scope}", cancellation), settings, output);
+                    Show(
+                        await client.GetAsync<OutboxAnswer>(node, $"/outbox?limit={parsed.GetValue(limit)}{scope}", cancellation),
+                        settings,
+                        output
+                    );
                     return ExitCode.Success;
                 }
 
@@ -97,7 +101,7 @@ internal static class OutboxTool
                 parameters += parsed.GetValue(acceptsKeys) ? "&accept_keys=true" : "";
                 parameters += parsed.GetValue(acceptsSchema) ? "&accept_schema=true" : "";
                 parameters += parsed.GetValue(takesOver) ? "&take_over=true" : "";
-                await client.ChangeOutboxAsync(node, isRetry ? "retry" : "discard", parameters, cancellation);
+                await client.SendAsync(node, HttpMethod.Post, $"/outbox/{(isRetry ? "retry" : "discard")}?{parameters}", cancellation);
                 await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync(
                     !isRetry ? "Discarded."
                     : parsed.GetValue(acceptsKeys) ? "Retrying with any keys. Check the rows that refer to the old ones."

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using DistDb.Node.Api.Admin;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Admin;
@@ -29,8 +30,10 @@ internal static class PromoteTool
                 var settings = connection.Read(parsed);
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var output = parsed.InvocationConfiguration.Output;
-                var answer = await cluster.SendAsync(
-                    node => cluster.Client.PromoteAsync(node, parsed.GetValue(id), cancellation),
+                var answer = await cluster.RequestAsync<PromoteAnswer>(
+                    HttpMethod.Post,
+                    "/cluster/promote",
+                    new PromoteRequest(parsed.GetValue(id)),
                     cancellation
                 );
                 await output.WriteLineAsync(

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using DistDb.Node.Api;
+using DistDb.Node.Api.Admin;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Admin;
@@ -34,13 +35,14 @@ internal static class SettingsTool
             {
                 var options = connection.Read(parsed);
                 using var cluster = await ClusterConnection.OpenAsync(options, cancellation);
-                var settings = await cluster.SendAsync(
-                    node =>
-                        parsed.GetValue(schemaChanges) is { } policy
-                            ? cluster.Client.SetSettingsAsync(node, new(policy), cancellation)
-                            : cluster.Client.GetSettingsAsync(node, cancellation),
-                    cancellation
-                );
+                var settings = parsed.GetValue(schemaChanges) is { } policy
+                    ? await cluster.RequestAsync<SharedSettings>(
+                        HttpMethod.Put,
+                        "/cluster/settings",
+                        new SharedSettings(policy),
+                        cancellation
+                    )
+                    : await cluster.GetAsync<SharedSettings>("/cluster/settings", cancellation);
                 await parsed.InvocationConfiguration.Output.WriteLineAsync(
                     options.Json
                         ? ToolJson.Write(settings, ApiJsonContext.Default.SharedSettings)

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using DistDb.Data;
 using DistDb.Node.Api;
 using DistDb.Node.Api.Status;
 using DistDb.Tools.Client;
@@ -121,7 +122,7 @@ internal static class StatusTool
             );
         return exitCode;
 
-        async Task EachAsync(Action<ClusterStatus> show, Action<NodeException> fail)
+        async Task EachAsync(Action<ClusterStatus> show, Action<NodeFailure> fail)
         {
             // Ctrl-C is the normal way to end the watch.
             while (!cancellation.IsCancellationRequested)
@@ -131,7 +132,7 @@ internal static class StatusTool
                     show(await SendAsync(cluster, cancellation));
                     await Task.Delay(interval, cancellation);
                 }
-                catch (NodeException e)
+                catch (NodeFailure e)
                 {
                     fail(e);
                     await Task.WhenAny(Task.Delay(interval, cancellation));

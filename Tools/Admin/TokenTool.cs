@@ -40,7 +40,14 @@ internal static class TokenTool
                     parsed,
                     connection,
                     // Do not retry: if the response is lost, the created token is useless.
-                    cluster => cluster.Client.CreateFirstTokenAsync(cluster.Current, cancellation),
+                    cluster =>
+                        cluster.Client.SendAsync<NewTokenAnswer>(
+                            cluster.Current,
+                            HttpMethod.Post,
+                            "/tokens/init",
+                            body: null,
+                            cancellation
+                        ),
                     ApiJsonContext.Default.NewTokenAnswer,
                     ShowNew,
                     cancellation,
@@ -80,9 +87,11 @@ internal static class TokenTool
                     parsed,
                     connection,
                     cluster =>
-                        cluster.Client.CreateTokenAsync(
+                        cluster.Client.SendAsync<NewTokenAnswer>(
                             cluster.Current,
-                            new(
+                            HttpMethod.Post,
+                            "/tokens",
+                            new TokenRequest(
                                 parsed.GetValue(name)!,
                                 parsed.GetValue(role)!,
                                 parsed.GetValue(databases) is { Length: > 0 } names ? names : null,
@@ -108,7 +117,7 @@ internal static class TokenTool
                 RunAsync(
                     parsed,
                     connection,
-                    cluster => cluster.SendAsync(node => cluster.Client.GetTokensAsync(node, cancellation), cancellation),
+                    cluster => cluster.GetAsync<TokensAnswer>("/tokens", cancellation),
                     ApiJsonContext.Default.TokensAnswer,
                     ShowAll,
                     cancellation
@@ -129,8 +138,10 @@ internal static class TokenTool
                     parsed,
                     connection,
                     cluster =>
-                        cluster.SendAsync(
-                            node => cluster.Client.RevokeTokenAsync(node, parsed.GetValue(name)!, cancellation),
+                        cluster.RequestAsync<RevokedTokenAnswer>(
+                            HttpMethod.Delete,
+                            "/tokens/" + Uri.EscapeDataString(parsed.GetValue(name)!),
+                            body: null,
                             cancellation
                         ),
                     ApiJsonContext.Default.RevokedTokenAnswer,

@@ -58,7 +58,7 @@ internal static class VerifyTool
             {
                 var settings = connection.Read(parsed);
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, atLeast: _timeout);
-                using var observer = settings.Connect();
+                var observer = cluster.Client.WithTimeout(settings.Timeout);
                 var output = parsed.InvocationConfiguration.Output;
                 var request = new VerifyRequest { Repair = parsed.GetValue(repair), Keep = parsed.GetValue(database) };
 
@@ -90,7 +90,13 @@ internal static class VerifyTool
                 async Task<VerificationStatus> VerifyAsync(Uri node)
                 {
                     using var abandoned = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-                    var running = cluster.Client.VerifyAsync(node, request, abandoned.Token);
+                    var running = cluster.Client.SendAsync<VerificationStatus>(
+                        node,
+                        HttpMethod.Post,
+                        "/cluster/verify",
+                        request,
+                        abandoned.Token
+                    );
                     try
                     {
                         while (await Task.WhenAny(running, Task.Delay(_progressInterval, CancellationToken.None)) != running)
@@ -121,7 +127,7 @@ internal static class VerifyTool
             member.Id == id
         )
             is { } found
-            ? cluster.AddressOf(found.Address)
+            ? await cluster.ReachAsync(id, found.Address, cancellation)
             : throw new ToolException($"The cluster has no node {id}. Nothing was done; see distdb status.", ExitCode.Failure);
 
     private static void Show(IAnsiConsole console, VerificationStatus answer, string verdict)

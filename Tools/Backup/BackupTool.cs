@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
+using DistDb.Data;
 using DistDb.Node.Encryption;
 using DistDb.Tools.Client;
 using DistDb.Tools.NodeCommands;
@@ -109,7 +110,7 @@ internal static class BackupTool
     /// <param name="settings">How to reach the cluster.</param>
     /// <param name="database">The database; null for all.</param>
     /// <param name="consistency"><c>strong</c> for all acknowledged writes, or <c>local</c> for what the node has.</param>
-    /// <exception cref="NodeException">No node could provide the backup.</exception>
+    /// <exception cref="NodeFailure">No node could provide the backup.</exception>
     /// <exception cref="ToolException">The file cannot be written, or the backup is damaged.</exception>
     internal static async Task<BackupResult> TakeAsync(
         ConnectionSettings settings,
@@ -146,7 +147,7 @@ internal static class BackupTool
                     cancellation
                 ));
         }
-        catch (NodeProblemException e) when (e.Code is "not_ready" or "no_quorum" && consistency == "strong")
+        catch (NodeFailure e) when (e.Code is "not_ready" or "no_quorum" && consistency == "strong")
         {
             throw new ToolException(
                 $"{e.Message} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",

@@ -1,3 +1,5 @@
+using DistDb.Data;
+using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
 using DistDb.Tools.Client;
 
@@ -6,12 +8,13 @@ namespace DistDb.Tools.Backup;
 /// <summary>
 /// Moves a database to another cluster: fence, copy and compare, commit, activate, delete (ADR 48). It keeps no state of its own. Whatever
 /// an earlier run has left is undone if the source has not committed it, and completed otherwise. The methods return the source's state,
-/// and throw a <see cref="NodeException"/> or <see cref="ToolException"/> if they fail.
+/// and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
 /// </summary>
 /// <param name="source">The cluster that has the database.</param>
 /// <param name="to">How to reach the target.</param>
+/// <param name="allowsDowngrade">Whether the target may have plain http although the source has https.</param>
 /// <param name="notes">Shows the progress and warnings.</param>
-internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter notes)
+internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDowngrade, TextWriter notes)
 {
     private string Name => source.Database;
 
@@ -21,7 +24,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
     {
         // Before the target is contacted: writes must not go on waiting for one that is down.
         await LiftFenceAsync(cancellation);
-        using var target = await MoveSide.OpenAsync(Name, to, cancellation);
+        using var target = await OpenTargetAsync(to, cancellation);
         var (here, there) = await SettleAsync(target, cancellation);
         if (here.State == MoveAnswer.Moved && here.Cluster != there.Cluster)
         {
@@ -43,7 +46,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
     public async Task<MoveAnswer> CancelAsync(CancellationToken cancellation)
     {
         await LiftFenceAsync(cancellation);
-        using var target = await MoveSide.OpenAsync(Name, to, cancellation);
+        using var target = await OpenTargetAsync(to, cancellation);
         var (here, there) = await SettleAsync(target, cancellation);
         return here.State == MoveAnswer.Moved && here.OtherCluster != there.Cluster ? throw NotTheTarget(here, there) : here;
     }
@@ -89,9 +92,30 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
         return await source.ReadAsync(cancellation);
     }
 
+    private Task<MoveSide> OpenTargetAsync(ConnectionSettings settings, CancellationToken cancellation) =>
+        allowsDowngrade || !settings.Urls.Any(node => NodeAddress.IsDowngrade(source.Address, node))
+            ? MoveSide.OpenAsync(Name, settings, cancellation)
+            : throw new ToolException(
+                "The source has https, but the target has http, so its token and the database would not be encrypted. Nothing was sent "
+                    + "there; use https, or add --allow-downgrade.",
+                ExitCode.WrongUsage
+            );
+
+    /// <summary>The node's own advice for a missing token would name the options of the source.</summary>
+    private async Task<MoveAnswer> ReadTargetAsync(MoveSide target, CancellationToken cancellation)
+    {
+        try
+        {
+            return await target.ReadAsync(cancellation);
+        }
+        catch (NodeFailure e) when (e.Code == "unauthorized" && to.Token is null)
+        {
+            throw new NodeFailure(e.Server, e.Code, "The target requires its own admin token; use --to-token-file or DISTDB_TO_TOKEN.", e);
+        }
+    }
+
     private async Task<MoveAnswer> MoveAsync(MoveSide target, MoveRequest fence, CancellationToken cancellation)
     {
-        var master = await target.FindMasterAsync(cancellation);
         await using var file = CreateTemporaryFile();
         Guid? id = null;
         Exception? failure = null;
@@ -102,7 +126,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
             var arrival = await TransferProgress.ShowAsync(notes, $"Moving {Name}", async progress =>
             {
                 await source.DownloadAsync(id.Value, file, (received, total) => progress(received / 2, total), cancellation);
-                return await target.UploadAsync(master, file, sent => progress((file.Length + sent) / 2, file.Length), cancellation);
+                return await target.UploadAsync(file, sent => progress((file.Length + sent) / 2, file.Length), cancellation);
             });
             await source.StepAsync(new(MoveRequest.Commit, id, Tokens: arrival.Tokens), cancellation);
             foreach (var warning in arrival.Warnings)
@@ -110,10 +134,10 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
                 await notes.WriteLineAsync($"Warning: {warning}");
             }
         }
-        catch (Exception e) when (e is NodeException or ToolException or OperationCanceledException)
+        catch (Exception e) when (e is NodeFailure or ToolException or OperationCanceledException)
         {
             // A fence that was refused at once belongs to another run. After any other failure, the source decides what has happened.
-            if (id is null && fenceAttempts == 1 && e is NodeProblemException { IsTransient: false })
+            if (id is null && fenceAttempts == 1 && e is NodeFailure { IsRetryable: false })
             {
                 throw;
             }
@@ -145,7 +169,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
                 ? here
                 : throw new ToolException(reason + Describe(here), ExitCode.Failure);
         }
-        catch (NodeException e)
+        catch (NodeFailure e)
         {
             throw new ToolException(
                 isUndone
@@ -165,10 +189,10 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
         var settings = to.Urls.Count > 0 ? to : to with { Urls = [.. here.Address!.Split(',').Select(address => new Uri(address))] };
         try
         {
-            using var target = await MoveSide.OpenAsync(Name, settings, cancellation);
-            return await target.ReadAsync(cancellation) is { Exists: true } or { State: MoveAnswer.Moved };
+            using var target = await OpenTargetAsync(settings, cancellation);
+            return await ReadTargetAsync(target, cancellation) is { Exists: true } or { State: MoveAnswer.Moved };
         }
-        catch (NodeUnreachableException e)
+        catch (NodeFailure e) when (e.UnreachableReason is not null)
         {
             await notes.WriteLineAsync(e.Message);
             return false;
@@ -222,7 +246,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, TextWriter no
         while (true)
         {
             // The target is read first. A copy that it has was fenced before, so a source without that move has given it up for ever.
-            var there = await target.ReadAsync(cancellation);
+            var there = await ReadTargetAsync(target, cancellation);
             var here = await source.ReadAsync(cancellation);
             if (there.State == MoveAnswer.Arriving && there.Id == here.Id && here.State == MoveAnswer.Moved)
             {

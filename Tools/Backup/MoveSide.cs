@@ -1,9 +1,10 @@
+using DistDb.Data;
 using DistDb.Node.Api.Admin;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
 
-/// <summary>The source or the target of a <see cref="Move"/>. Each method throws a <see cref="NodeException"/> if it fails.</summary>
+/// <summary>The source or the target of a <see cref="Move"/>. Each method throws a <see cref="NodeFailure"/> if it fails.</summary>
 internal sealed class MoveSide : IDisposable
 {
     private readonly ConnectionSettings _settings;
@@ -13,10 +14,20 @@ internal sealed class MoveSide : IDisposable
     private readonly ClusterClient _transfers;
 
     private MoveSide(string database, ConnectionSettings settings, ClusterConnection cluster) =>
-        (Database, _settings, _cluster, _transfers) = (database, settings, cluster, settings.Connect(BackupTool.TransferTimeout));
+        (Database, _settings, _cluster, _transfers) = (
+            database,
+            settings,
+            cluster,
+            cluster.Client.WithTimeout(settings.Timeout + BackupTool.TransferTimeout)
+        );
 
     /// <summary>The database that moves.</summary>
     public string Database { get; }
+
+    /// <summary>The address at which the cluster was reached last.</summary>
+    public Uri Address => _cluster.Current;
+
+    private string Path => "/moves/" + Uri.EscapeDataString(Database);
 
     /// <summary>Connects to a cluster.</summary>
     public static async Task<MoveSide> OpenAsync(string database, ConnectionSettings settings, CancellationToken cancellation) =>
@@ -24,7 +35,7 @@ internal sealed class MoveSide : IDisposable
 
     /// <summary>Reads the state, with all steps that were acknowledged before this call.</summary>
     public Task<MoveAnswer> ReadAsync(CancellationToken cancellation) =>
-        _cluster.SendAsync(node => _cluster.Client.GetMoveAsync(node, Database, cancellation), cancellation, _settings.Timeout);
+        _cluster.SendAsync(node => _cluster.Client.GetAsync<MoveAnswer>(node, Path, cancellation), cancellation, _settings.Timeout);
 
     /// <summary>Performs a step. It fails with <c>conflict</c> if the state does not allow it, also after its own first attempt.</summary>
     /// <param name="onAttempt">Called before each attempt.</param>
@@ -33,7 +44,7 @@ internal sealed class MoveSide : IDisposable
             node =>
             {
                 onAttempt?.Invoke();
-                return _cluster.Client.StepMoveAsync(node, Database, request, cancellation);
+                return _cluster.Client.SendAsync<MoveStepAnswer>(node, HttpMethod.Post, Path, request, cancellation);
             },
             cancellation,
             _settings.Timeout
@@ -46,34 +57,40 @@ internal sealed class MoveSide : IDisposable
         {
             await StepAsync(new(step, id), cancellation);
         }
-        catch (NodeProblemException e) when (e.Code == "conflict")
+        catch (NodeFailure e) when (e.Code == "conflict")
         {
             // The move with this id is no longer in the state that the step ends.
         }
     }
 
-    /// <inheritdoc cref="ClusterConnection.FindMasterAsync"/>
-    public Task<Uri> FindMasterAsync(CancellationToken cancellation) => _cluster.FindMasterAsync(cancellation);
-
     /// <summary>Writes the copy of the fenced database to a file.</summary>
     public Task DownloadAsync(Guid id, Stream file, Action<long, long?> onProgress, CancellationToken cancellation)
     {
         return _cluster.SendAsync(
-            node => _transfers.GetMoveCopyAsync(node, Database, id, TakeAsync, cancellation),
+            node => _transfers.SendAsync(node, new(HttpMethod.Get, new Uri(node, $"{Path}/copy?id={id}")), TakeAsync, cancellation),
             cancellation,
             _settings.Timeout
         );
 
-        Task<long> TakeAsync(HttpResponseMessage response, Stream body, CancellationToken limit)
+        Task<long> TakeAsync(HttpResponseMessage response, Stream body, CancellationTokenSource limit)
         {
             file.SetLength(0);
-            return Download.CopyAsync(response, body, file, onProgress, limit);
+            return Download.CopyAsync(response, body, file, onProgress, limit.Token);
         }
     }
 
-    /// <inheritdoc cref="ClusterClient.PutMoveCopyAsync"/>
-    public Task<ArrivalAnswer> UploadAsync(Uri master, Stream file, Action<long> onProgress, CancellationToken cancellation) =>
-        _transfers.PutMoveCopyAsync(master, Database, file, onProgress, cancellation);
+    /// <summary>Loads the copy at the target's master. Never repeat it: a delayed request could outlive its move.</summary>
+    /// <param name="onProgress">Called with the number of bytes sent.</param>
+    public Task<ArrivalAnswer> UploadAsync(Stream file, Action<long> onProgress, CancellationToken cancellation) =>
+        _cluster.SendToMasterAsync(node =>
+            _transfers.SendAsync<ArrivalAnswer>(
+                node,
+                HttpMethod.Put,
+                $"{Path}/copy?forward=true",
+                new UploadContent(file, onProgress),
+                cancellation
+            )
+        );
 
     public void Dispose()
     {

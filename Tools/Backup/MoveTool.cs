@@ -17,10 +17,11 @@ internal static class MoveTool
         var address = Addresses("--address", "The target's nodes as clients reach them, separated by commas [default: --to]");
         var tokenFile = new Option<string?>("--to-token-file")
         {
-            Description = $"File with an admin token of the target [or the token itself in {TokenVariable}; default: the source's]",
+            Description = $"File with an admin token of the target [or the token itself in {TokenVariable}]",
             HelpName = "file",
         };
         var ca = new Option<string?>("--to-ca") { Description = "PEM file with the target's CAs [default: --ca]", HelpName = "file" };
+        var downgrade = new Option<bool>("--allow-downgrade") { Description = "Accept a target with http although the source has https" };
         var cancel = new Option<bool>("--cancel")
         {
             Description = "Undo an interrupted move instead of repeating it. One that is already committed is completed",
@@ -52,6 +53,7 @@ internal static class MoveTool
             address,
             tokenFile,
             ca,
+            downgrade,
             cancel,
             forget,
             takeBack,
@@ -82,11 +84,11 @@ internal static class MoveTool
                 var target = settings with
                 {
                     Urls = targets,
-                    Token = ConnectionOptions.ReadToken(parsed.GetValue(tokenFile), TokenVariable) ?? settings.Token,
+                    Token = ConnectionOptions.ReadToken(parsed.GetValue(tokenFile), TokenVariable),
                     Trust = ConnectionOptions.ReadTrust(parsed.GetValue(ca)) ?? settings.Trust,
                 };
                 using var source = await MoveSide.OpenAsync(parsed.GetValue(database)!, settings, cancellation);
-                var move = new Move(source, target, console.Error);
+                var move = new Move(source, target, parsed.GetValue(downgrade), console.Error);
                 var forwarding = string.Join<Uri>(',', parsed.GetValue(address) is [_, ..] given ? given : targets);
                 var state = await (
                     parsed.GetValue(forget) ? move.ForgetAsync(cancellation)

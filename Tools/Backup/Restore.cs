@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Net;
+using DistDb.Data;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
@@ -32,7 +32,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     /// <param name="source">The database in a backup of all; null for the one with the target's name.</param>
     /// <param name="target">The database to create or replace; null for all, or for the source.</param>
     /// <exception cref="ToolException">The backup cannot be used, or some of its databases were not restored.</exception>
-    /// <exception cref="NodeException">The cluster rejected a database, or the outcome is unknown.</exception>
+    /// <exception cref="NodeFailure">The cluster rejected a database, or the outcome is unknown.</exception>
     public async Task RunAsync(string from, string? source, string? target, CancellationToken cancellation)
     {
         var (backup, path) = await FetchAsync(from, cancellation);
@@ -92,7 +92,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             {
                 await _upload.SendAsync(target ?? name, DatabaseFile.PathIn(_folder.FullName, name), cancellation);
             }
-            catch (NodeProblemException e) when (count > 1 && !e.IsTransient && e.Status != HttpStatusCode.Unauthorized)
+            catch (NodeFailure e) when (count > 1 && !e.IsRetryable && e.Code != "unauthorized")
             {
                 await FailAsync(name, e.Message);
             }

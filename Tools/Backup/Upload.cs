@@ -1,6 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
+using DistDb.Data;
 using DistDb.Node.Api;
+using DistDb.Node.Api.Admin;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
@@ -12,19 +14,25 @@ namespace DistDb.Tools.Backup;
 internal sealed class Upload(ConnectionSettings settings, InvocationConfiguration console, bool replaces)
 {
     /// <summary>Uploads a file and reports the result.</summary>
-    /// <exception cref="NodeException">The restore failed, or its outcome is unknown.</exception>
+    /// <exception cref="NodeFailure">The restore failed, or its outcome is unknown.</exception>
     /// <exception cref="ToolException">The restore failed, or its outcome is unknown.</exception>
     public async Task SendAsync(string database, string path, CancellationToken cancellation)
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, BackupTool.TransferTimeout);
-
-        // Find the master first instead of trying each node: repeating a completed restore would overwrite newer writes.
-        var master = await cluster.FindMasterAsync(cancellation);
+        var target = $"/restore/{Uri.EscapeDataString(database)}?forward=true&replace={(replaces ? "true" : "false")}";
         await using var file = File.OpenRead(path);
         try
         {
             var answer = await TransferProgress.ShowAsync(console.Error, $"Restoring {database}", progress =>
-                cluster.Client.RestoreAsync(master, database, file, replaces, sent => progress(sent, file.Length), cancellation)
+                cluster.SendToMasterAsync(node =>
+                    cluster.Client.SendAsync<RestoreAnswer>(
+                        node,
+                        HttpMethod.Post,
+                        target,
+                        new UploadContent(file, sent => progress(sent, file.Length)),
+                        cancellation
+                    )
+                )
             );
             await console.Output.WriteLineAsync(
                 settings.Json
@@ -40,10 +48,10 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
                 await console.Error.WriteLineAsync($"Warning: {warning}");
             }
         }
-        catch (NodeUnreachableException e)
+        catch (NodeFailure e) when (e is { Code: DistDbException.Unreachable, MayHaveBeenExecuted: true })
         {
             throw new ToolException(
-                $"{e.Message}. It is unknown whether \"{database}\" was replaced: it contains either the old data "
+                $"{e.Message} It is unknown whether \"{database}\" was replaced: it contains either the old data "
                     + "or the complete file. Check it, and restore again if necessary.",
                 ExitCode.Unreachable
             );

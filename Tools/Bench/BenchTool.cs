@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Diagnostics;
 using System.Globalization;
+using DistDb.Data;
 using DistDb.Node.Api.Status;
 using DistDb.Tools.Client;
 using Spectre.Console;
@@ -207,7 +208,7 @@ internal static class BenchTool
         {
             await table.DropAsync(cluster, settings.Timeout, CancellationToken.None);
         }
-        catch (NodeException e)
+        catch (NodeFailure e)
         {
             await error.WriteLineAsync(
                 $"distdb: {table.Description} could not be dropped: {e.Message.TrimEnd('.')}. To drop it: "

@@ -1,6 +1,7 @@
 using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Security.Cryptography;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Tools.Client;
 
@@ -116,7 +117,7 @@ internal sealed class LoadTable
     public string DropStatement => _ownsDatabase ? $"DROP DATABASE IF EXISTS {Database}" : $"DROP TABLE IF EXISTS {_table}";
 
     /// <summary>Creates the table and waits until all reachable nodes have it.</summary>
-    /// <exception cref="NodeException">The table could not be created.</exception>
+    /// <exception cref="NodeFailure">The table could not be created.</exception>
     public async Task CreateAsync(ClusterConnection cluster, TimeSpan timeout, CancellationToken cancellation)
     {
         if (_ownsDatabase)
@@ -146,7 +147,7 @@ internal sealed class LoadTable
                     cancellation
                 );
             }
-            catch (NodeException)
+            catch (NodeFailure)
             {
                 // Unreachable nodes are part of the measurement; their clients will report errors.
             }
@@ -159,7 +160,7 @@ internal sealed class LoadTable
                 await ExecAsync(sql, database);
                 MayExist = true;
             }
-            catch (Exception e) when (e is not NodeProblemException { IsTransient: false })
+            catch (Exception e) when (e is not NodeFailure { IsRetryable: false })
             {
                 // Only a permanent rejection guarantees that nothing was created.
                 MayExist = true;
@@ -179,7 +180,7 @@ internal sealed class LoadTable
     }
 
     /// <summary>Drops the table or database.</summary>
-    /// <exception cref="NodeException">The drop failed, or its outcome is unknown.</exception>
+    /// <exception cref="NodeFailure">The drop failed, or its outcome is unknown.</exception>
     public Task<long> DropAsync(ClusterConnection cluster, TimeSpan timeout, CancellationToken cancellation)
     {
         var request = NodeRequest.Exec(DropStatement) with

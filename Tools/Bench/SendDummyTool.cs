@@ -3,6 +3,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api.Status;
 using DistDb.Tools.Client;
@@ -143,9 +144,9 @@ internal static class SendDummyTool
         var address = connection.AddressOf(master.Address);
         try
         {
-            await Failover.SendAsync([address], 0, limit, node => client.RunAsync(node, create, cancellation), cancellation);
+            await client.FailOverAsync([address], limit, node => client.RunAsync(node, create, cancellation), cancellation);
         }
-        catch (NodeException e)
+        catch (NodeFailure e)
         {
             throw new ToolException(
                 $"The table users could not be created; this requires the master (node {master.Id}): {e.Message.TrimEnd('.')}.",
@@ -235,10 +236,16 @@ internal static class SendDummyTool
                 };
                 try
                 {
-                    await Failover.SendAsync(targets, i, limit, node => client.RunAsync(node, insert, cancellation), cancellation);
+                    var first = i % targets.Count;
+                    await client.FailOverAsync(
+                        [.. targets.Skip(first), .. targets.Take(first)],
+                        limit,
+                        node => client.RunAsync(node, insert, cancellation),
+                        cancellation
+                    );
                     Interlocked.Increment(ref _inserted);
                 }
-                catch (NodeException e)
+                catch (NodeFailure e)
                 {
                     Interlocked.Increment(ref _failed);
                     _failures.AddOrUpdate(e.Message, 1, (_, failures) => failures + 1);

@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Data.Core;
 
 namespace DistDb.Tools.Client;
 
@@ -29,6 +30,8 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>All known nodes, from the command line and the member list, including the current one.</summary>
     public IReadOnlyList<Uri> Nodes => _nodes;
 
+    private Uri[] NodesFromCurrent => [.. Nodes.Prepend(Current).DistinctBy(node => node.Authority)];
+
     /// <summary>Called when the current node changes.</summary>
     public Action<Uri>? Moved { get; set; }
 
@@ -36,19 +39,18 @@ internal sealed class ClusterConnection : IDisposable
     /// Connects to the first node that responds, from the addresses given by the user or, without any, the default ports.
     /// </summary>
     /// <param name="atLeast">Minimum timeout, for slow requests.</param>
-    /// <exception cref="NodeException">No node responded; this is the first node's error.</exception>
+    /// <exception cref="NodeFailure">No node responded; this is the first node's error.</exception>
     public static async Task<ClusterConnection> OpenAsync(
         ConnectionSettings settings,
         CancellationToken cancellation,
         TimeSpan atLeast = default
     )
     {
-        var client = settings.Connect(atLeast);
+        // Only this node decides which cluster is meant. The next default port, or the next address of the user, may be another one's.
+        var node = await settings.FindNodeAsync(cancellation);
+        var client = (settings with { Urls = [node] }).Connect(atLeast);
         try
         {
-            // Use the user's timeout to find a node, even if later requests have a longer one.
-            using var finder = settings.Connect();
-            var node = await settings.FindNodeAsync(finder, cancellation);
             var connection = new ClusterConnection(settings, client, node);
             await connection.LearnAsync(cancellation);
             return connection;
@@ -69,7 +71,7 @@ internal sealed class ClusterConnection : IDisposable
             var answer = await Client.GetMembersAsync(Current, cancellation);
             members = answer.Members.Select(member => new Uri(member.Address));
         }
-        catch (NodeException)
+        catch (NodeFailure)
         {
             // The node requires another token or is starting; the addresses given by the user are still known.
         }
@@ -88,7 +90,7 @@ internal sealed class ClusterConnection : IDisposable
     /// <param name="retryTime">How long a request is repeated while no node accepts it.</param>
     public Data.Cluster CreateProviderCluster(TimeSpan retryTime)
     {
-        _providers.Add(Client.CreateProviderCluster([.. Nodes.Prepend(Current).DistinctBy(node => node.Authority)], retryTime));
+        _providers.Add(Client.CreateProviderCluster(NodesFromCurrent, retryTime));
         return _providers[^1];
     }
 
@@ -104,7 +106,7 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>Parses the address that the cluster has reported for a node, before a request is sent there.</summary>
     /// <exception cref="ToolException">The cluster was reached by https, and the address is plain http, as behind a proxy.</exception>
     public Uri AddressOf(string reported) =>
-        new Uri(reported) is var node && (Current.Scheme != Uri.UriSchemeHttps || node.Scheme == Uri.UriSchemeHttps)
+        new Uri(reported) is var node && !NodeAddress.IsDowngrade(Current, node)
             ? node
             : throw new ToolException(
                 $"This needs the node at {node.GetLeftPart(UriPartial.Authority)}, but the cluster was reached by https. Nothing was sent "
@@ -127,66 +129,71 @@ internal sealed class ClusterConnection : IDisposable
 
     /// <summary>
     /// Sends a request to the current node and, if it fails, to the others; requests that require the master go to the master reported by a
-    /// node. Only for requests that are safe to repeat (see <see cref="Failover"/>).
+    /// node. Only for requests that are safe to repeat: reads, idempotent requests, and writes with an idempotency key.
     /// </summary>
     /// <param name="send">Sends the request to a node.</param>
     /// <param name="timeout">How long to retry if no node responds.</param>
-    /// <exception cref="NodeException">The request failed on all nodes, or permanently.</exception>
+    /// <exception cref="NodeFailure">The request failed on all nodes, or permanently.</exception>
     public async Task<T> SendAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation, TimeSpan timeout = default)
     {
         try
         {
-            var first = Math.Max(0, _nodes.FindIndex(node => node.Authority == Current.Authority));
-            var (node, answer) = await Failover.SendAsync(_nodes, first, timeout, send, cancellation);
+            var (node, answer) = await Client.FailOverAsync(NodesFromCurrent, timeout, send, cancellation);
             Responded(node);
             return answer;
         }
-        catch (NodeProblemException e) when (e is { Code: "not_master", Master: not null })
+        catch (NodeFailure e) when (e.Master is { } master)
         {
-            return await AskMasterAsync(e, send, timeout, cancellation);
+            // Explains why the request was not sent there, if it would not have been encrypted.
+            _ = AddressOf(master.OriginalString);
+            throw;
         }
     }
 
-    /// <summary>Finds the master, for a request that must not be repeated.</summary>
-    /// <exception cref="NodeException">No node responded.</exception>
-    /// <exception cref="ToolException">The master's address is not known, or not safe (<see cref="AddressOf"/>).</exception>
-    public async Task<Uri> FindMasterAsync(CancellationToken cancellation)
-    {
-        var status = await SendAsync(node => Client.GetClusterAsync(node, cancellation), cancellation);
+    /// <summary>Gets a JSON document from any node.</summary>
+    /// <inheritdoc cref="SendAsync" path="/exception"/>
+    public Task<T> GetAsync<T>(string path, CancellationToken cancellation) =>
+        RequestAsync<T>(HttpMethod.Get, path, body: null, cancellation);
 
-        // Prefer the address that has worked. Behind a published port, the master does not know it.
-        return status.Node == status.Master ? Current
-            : status.Nodes.FirstOrDefault(n => n.Id == status.Master)?.Address is { } address ? AddressOf(address)
-            : throw new ToolException("The master's address is not known yet. Nothing was sent; try again in a moment.", ExitCode.Failure);
+    /// <summary>Sends an idempotent request to any node, and parses its response.</summary>
+    /// <param name="body">An object to send as JSON; null for none.</param>
+    /// <inheritdoc cref="SendAsync" path="/exception"/>
+    public Task<T> RequestAsync<T>(HttpMethod method, string path, object? body, CancellationToken cancellation) =>
+        SendAsync(node => Client.SendAsync<T>(node, method, path, body, cancellation), cancellation);
+
+    /// <summary>Sends a request that only the master executes, and at most once: a repeated restore would overwrite newer writes.</summary>
+    /// <param name="send">Sends it with <c>forward=true</c>, because the current address may lead to another node each time.</param>
+    /// <exception cref="NodeFailure">The request failed, or its outcome is unknown.</exception>
+    /// <exception cref="ToolException">The master's address is needed, but not safe (<see cref="AddressOf"/>).</exception>
+    public async Task<T> SendToMasterAsync<T>(Func<Uri, Task<T>> send)
+    {
+        try
+        {
+            return await send(Current);
+        }
+        catch (NodeFailure e) when (e.Master is { } master)
+        {
+            // That node has done nothing. It cannot reach the master, or has version 0.4, which does not forward.
+            return await send(AddressOf(master.OriginalString));
+        }
+    }
+
+    /// <summary>Finds the address of a member, and checks that it leads there. A tunnel on that port may end at another node.</summary>
+    /// <param name="id">The member's id.</param>
+    /// <param name="reported">Its address in the list of members.</param>
+    /// <exception cref="NodeFailure">It does not respond at that address.</exception>
+    /// <exception cref="ToolException">The address is not safe (<see cref="AddressOf"/>).</exception>
+    public async Task<Uri> ReachAsync(int id, string reported, CancellationToken cancellation)
+    {
+        var address = AddressOf(reported);
+        return (await Client.GetStatusAsync(address, cancellation)).Id is var found && found == id
+            ? address
+            : throw NodeFailure.Unreachable(address, $"from this machine, it leads to node {found} instead of {id}", mayBeDone: false);
     }
 
     public void Dispose()
     {
         _providers.ForEach(provider => provider.Close());
         Client.Dispose();
-    }
-
-    private async Task<T> AskMasterAsync<T>(
-        NodeProblemException refusal,
-        Func<Uri, Task<T>> send,
-        TimeSpan timeout,
-        CancellationToken cancellation
-    )
-    {
-        try
-        {
-            return (await Failover.SendAsync([AddressOf(refusal.Master!.OriginalString)], 0, timeout, send, cancellation)).Answer;
-        }
-        catch (NodeUnreachableException e)
-        {
-            throw new NodeProblemException(
-                refusal.Node,
-                refusal.Status,
-                refusal.Code,
-                $"This requires the master, and the master at {e.Message}. Wait until it is available, or make "
-                    + "another node the master with 'distdb promote <id>'.",
-                null
-            );
-        }
     }
 }

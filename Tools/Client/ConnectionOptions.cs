@@ -1,5 +1,8 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using DistDb.Data;
+using DistDb.Data.Core;
+using DistDb.Node.Api;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Tls;
 using DistDb.Tools.NodeCommands;
@@ -83,7 +86,10 @@ internal sealed class ConnectionOptions
 
     public ConnectionSettings Read(ParseResult parsed) =>
         new(
-            parsed.GetValue(_url)!,
+            // With DISTDB_URL of a production cluster, "--base-port 9000" must still mean this machine.
+            !IsGiven(parsed, _url) && (IsGiven(parsed, _host) || IsGiven(parsed, _basePort))
+                ? []
+                : parsed.GetValue(_url)!,
             Reachable(parsed.GetValue(_host)!),
             parsed.GetValue(_basePort),
             TimeSpan.FromSeconds(parsed.GetValue(_timeout)),
@@ -93,38 +99,14 @@ internal sealed class ConnectionOptions
         )
         {
             Csv = parsed.GetValue(_csv),
-            IsTimeoutGiven = parsed.GetResult(_timeout) is { Implicit: false },
+            IsTimeoutGiven = IsGiven(parsed, _timeout),
         };
 
-    /// <summary>Parses addresses that are separated by commas; reports an error for each invalid one.</summary>
-    internal static Uri[] ParseUrls(ArgumentResult result, string text) =>
-        [
-            .. text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-                .Select(url => ParseUrl(result, url))
-                .OfType<Uri>(),
-        ];
+    /// <summary>Parses addresses that are separated by commas; reports an error if they are invalid.</summary>
+    internal static Uri[] ParseUrls(ArgumentResult result, string text) => Parse(result, text, NodeAddress.ParseList) ?? [];
 
     /// <summary>Parses a node's address; reports an error if it is invalid.</summary>
-    internal static Uri? ParseUrl(ArgumentResult result, string text)
-    {
-        if (Uri.TryCreate(text, UriKind.Absolute, out var url) && (url.Scheme == Uri.UriSchemeHttp || url.Scheme == Uri.UriSchemeHttps))
-        {
-            if (url.PathAndQuery == "/")
-            {
-                return url;
-            }
-
-            // libSQL's clients name their database in the path. If that were ignored, the command would change "main".
-            result.AddError(
-                $"'{text}' has a path, which a node's address cannot have. Use {url.GetLeftPart(UriPartial.Authority)}, and name the "
-                    + "database separately, such as with --database."
-            );
-            return null;
-        }
-
-        result.AddError($"'{text}' is not a valid node address. Example: http://127.0.0.1:8080");
-        return null;
-    }
+    internal static Uri? ParseUrl(ArgumentResult result, string text) => Parse(result, text, NodeAddress.Parse);
 
     /// <summary>Reads the CAs in a file; null without one.</summary>
     internal static CertificateTrust? ReadTrust(string? file)
@@ -156,6 +138,22 @@ internal sealed class ConnectionOptions
             throw new ToolException(e.Message, ExitCode.WrongUsage);
         }
     }
+
+    private static T? Parse<T>(ArgumentResult result, string text, Func<string, T> parse)
+        where T : class
+    {
+        try
+        {
+            return parse(text);
+        }
+        catch (FormatException e)
+        {
+            result.AddError(e.Message);
+            return null;
+        }
+    }
+
+    private static bool IsGiven(ParseResult parsed, Option option) => parsed.GetResult(option) is { Implicit: false };
 
     private static string? Environment(string name) =>
         System.Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
@@ -207,15 +205,21 @@ internal sealed record ConnectionSettings(
     public Uri NodeAt(int id) => new UriBuilder(Trust is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps, Host, BasePort + id).Uri;
 
     /// <param name="atLeast">Minimum timeout, for slow requests.</param>
-    public ClusterClient Connect(TimeSpan atLeast = default) => new(Timeout > atLeast ? Timeout : atLeast, Token, Trust);
+    public ClusterClient Connect(TimeSpan atLeast = default) => new(Timeout > atLeast ? Timeout : atLeast, Token, Trust, Urls);
 
     /// <summary>Returns the first node that responds, from the addresses given by the user or, without any, the default ports.</summary>
-    /// <exception cref="NodeException">No node responded; this is the first node's error.</exception>
-    public async Task<Uri> FindNodeAsync(ClusterClient client, CancellationToken cancellation)
+    /// <exception cref="NodeFailure">No node responded; this is the first node's error.</exception>
+    public async Task<Uri> FindNodeAsync(CancellationToken cancellation)
     {
-        IReadOnlyList<Uri> candidates = Urls.Count > 0 ? Urls : [.. Enumerable.Range(0, PortsTried).Select(NodeAt)];
+        using var client = Connect();
+        Uri[] candidates = Urls.Count > 0 ? [.. Urls] : [.. Enumerable.Range(0, PortsTried).Select(NodeAt)];
         return (
-            await Failover.SendAsync(candidates, 0, TimeSpan.Zero, node => client.GetHealthAsync(node, cancellation), cancellation)
+            await client.FailOverAsync(
+                candidates,
+                TimeSpan.Zero,
+                node => client.GetAsync<HealthStatus>(node, "/health/live", cancellation),
+                cancellation
+            )
         ).Node;
     }
 }

@@ -51,7 +51,7 @@ internal sealed class MatchingDatabases
         + (names.Count > NamesShownMax ? FormattableString.Invariant($" and {names.Count - NamesShownMax:N0} more") : "");
 
     /// <summary>Lists the matching databases that the token may use, by name, without their tables.</summary>
-    /// <exception cref="NodeException">The request failed.</exception>
+    /// <exception cref="NodeFailure">The request failed.</exception>
     public async Task<List<DatabaseAnswer>> ListAsync(CancellationToken cancellation)
     {
         var catalog = await _cluster.SendAsync(
@@ -85,7 +85,7 @@ internal sealed class MatchingDatabases
     }
 
     /// <summary>Whether a read has failed because its database was dropped after it was listed.</summary>
-    /// <exception cref="NodeException">The node did not respond.</exception>
+    /// <exception cref="NodeFailure">The node did not respond.</exception>
     public async Task<bool> IsDroppedAsync(string database, DistDbException failure, CancellationToken cancellation) =>
         failure.Code == "no_such_database"
         // A token for some databases loses the dropped one, and the node then does not reveal whether it exists.

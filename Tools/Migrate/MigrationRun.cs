@@ -56,7 +56,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
 
     /// <summary>Does the work. Failures of databases are in their <see cref="States"/>.</summary>
     /// <exception cref="ToolException">No database matches.</exception>
-    /// <exception cref="NodeException">The databases cannot be listed.</exception>
+    /// <exception cref="NodeFailure">The databases cannot be listed.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
         await ProcessAsync([.. (await databases.RequireAsync(cancellation)).Select(database => new DatabaseState(database))], cancellation);

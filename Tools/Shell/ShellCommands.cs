@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Database.Statements;
 using DistDb.Tools.Backup;
@@ -76,7 +77,7 @@ internal sealed class ShellCommands
 
     /// <summary>Runs a line that is a command.</summary>
     /// <exception cref="ShellException">The command failed.</exception>
-    /// <exception cref="NodeException">The command failed on the cluster.</exception>
+    /// <exception cref="NodeFailure">The command failed on the cluster.</exception>
     public async Task RunAsync(string line, CancellationToken cancellation)
     {
         var words = Words(ScriptReader.IsExit(line) ? ".quit" : line);
@@ -237,9 +238,7 @@ internal sealed class ShellCommands
             ?? throw new ShellException(
                 $"There is no node {arguments[0]}; there are {string.Join(", ", answer.Members.Select(member => member.Id))}."
             );
-        var address = cluster.AddressOf(chosen.Address);
-        await cluster.Client.GetHealthAsync(address, cancellation);
-        cluster.Use(address);
+        cluster.Use(await cluster.ReachAsync(chosen.Id, chosen.Address, cancellation));
         await cluster.LearnAsync(cancellation);
         _session.Note($"Using node {chosen.Id} at {chosen.Address}.");
     }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Tools.Client;
 using Spectre.Console;
@@ -179,13 +180,13 @@ internal sealed class ShellRunner
                 }
             }
         }
-        catch (Exception e) when (e is ShellException or NodeProblemException)
+        catch (Exception e) when (e is ShellException or NodeFailure { UnreachableReason: null })
         {
             Fail(e.Message);
         }
-        catch (NodeUnreachableException e)
+        catch (NodeFailure e)
         {
-            Fail($"{e.Message}, and so are the other nodes. If this was a write, it may still have been executed.");
+            Fail($"{e.Message} Neither can the other nodes. If this was a write, it may still have been executed.");
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
@@ -203,7 +204,7 @@ internal sealed class ShellRunner
             {
                 await DoAsync(group, isScript: true, cancellation);
             }
-            catch (NodeProblemException e)
+            catch (NodeFailure e) when (e.UnreachableReason is null)
             {
                 throw new ShellException($"{name}:{group[0].Line}: {e.Message}") { IsPlaced = true };
             }
@@ -284,7 +285,7 @@ internal sealed class ShellRunner
                 .. await cluster.Client.GetDatabasesAsync(cluster.Current, "*", hasDetails: false, cancellation),
             ];
         }
-        catch (Exception e) when (e is NodeException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception e) when (e is NodeFailure or OperationCanceledException or ObjectDisposedException)
         {
             // The user did not start this request; if there is an error, the next statement will report it.
             _session.HasChangedSchema = true;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using DistDb.Data;
 using DistDb.Node.Api.Status;
 using DistDb.Tools.Client;
 
@@ -64,8 +65,15 @@ internal static class ShowAllTool
                 IComparisonReport report = json is not null
                     ? json
                     : new TextComparisonReport(ToolConsole.Create(output), parsed.GetValue(rows) > 0);
-                using var client = settings.Connect();
-                var replicas = await FindReplicasAsync(settings, parsed.GetValue(count), cancellation);
+
+                // A count without an address means the first default ports, whatever their nodes report.
+                var expected = parsed.GetValue(count);
+                using var cluster =
+                    expected is null || settings.Urls.Count > 0 ? await ClusterConnection.OpenAsync(settings, cancellation) : null;
+                using var client = cluster?.Client ?? settings.Connect();
+                var replicas = cluster is null
+                    ? [.. Enumerable.Range(0, expected!.Value).Select(id => new Replica(id, settings.NodeAt(id)))]
+                    : await FindReplicasAsync(cluster, expected, cancellation);
                 var part = (parsed.GetValue(database)?.ToLowerInvariant(), parsed.GetValue(table));
                 using var reader = new ReplicaReader(client, replicas, settings.Timeout);
                 return await RunAsync(client, reader, replicas, part, parsed.GetValue(rows), report, cancellation);
@@ -126,17 +134,11 @@ internal static class ShowAllTool
     /// Finds the replicas: by port if the user gives a number and no address, otherwise from the cluster's status.
     /// </summary>
     private static async Task<IReadOnlyList<Replica>> FindReplicasAsync(
-        ConnectionSettings settings,
+        ClusterConnection connection,
         int? count,
         CancellationToken cancellation
     )
     {
-        if (count is { } all && settings.Urls.Count == 0)
-        {
-            return [.. Enumerable.Range(0, all).Select(id => new Replica(id, settings.NodeAt(id)))];
-        }
-
-        using var connection = await ClusterConnection.OpenAsync(settings, cancellation);
         var cluster = await connection.SendAsync(node => connection.Client.GetClusterAsync(node, cancellation), cancellation);
         if (count is { } expected && cluster.Nodes.Count != expected)
         {
@@ -163,13 +165,11 @@ internal static class ShowAllTool
                 {
                     return await client.GetStatusAsync(replica.Address, cancellation);
                 }
-                catch (NodeUnreachableException e)
+                catch (NodeFailure e)
                 {
-                    replica.Failure = $"cannot be reached: {e.Reason}";
-                }
-                catch (NodeProblemException e)
-                {
-                    replica.Failure = $"cannot be read: {e.Message.TrimEnd('.')}";
+                    replica.Failure = e.UnreachableReason is { } reason
+                        ? $"cannot be reached: {reason}"
+                        : $"cannot be read: {e.Message.TrimEnd('.')}";
                 }
 
                 return null;

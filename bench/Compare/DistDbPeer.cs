@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Data;
 using DistDb.Tools.Bench;
 using DistDb.Tools.Client;
 
@@ -177,7 +178,7 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
 
                     return true;
                 }
-                catch (NodeException)
+                catch (NodeFailure)
                 {
                     return false;
                 }

@@ -1,6 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
 using DistDb.Bench.Compare;
+using DistDb.Data;
+using DistDb.Node.Api.Admin;
+using DistDb.Node.Api.Status;
 using DistDb.Node.Database.Files;
 using DistDb.Tools;
 using DistDb.Tools.Bench;
@@ -138,7 +141,7 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
         {
             result = $"not finished within {Seconds(_plan.CaseLimit)}";
         }
-        catch (Exception e) when (e is NodeException or ToolException)
+        catch (Exception e) when (e is NodeFailure or ToolException)
         {
             result = $"failed: {e.Message}";
         }
@@ -158,7 +161,7 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
                 await request().ConfigureAwait(false);
                 return;
             }
-            catch (NodeException) when (Stopwatch.GetElapsedTime(started) < _plan.CaseLimit)
+            catch (NodeFailure) when (Stopwatch.GetElapsedTime(started) < _plan.CaseLimit)
             {
                 await Task.Delay(_sampleInterval, cancellation).ConfigureAwait(false);
             }
@@ -217,7 +220,9 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
         {
             var file = File.OpenRead(path);
             await using var _ = file.ConfigureAwait(false);
-            await _client.RestoreAsync(Master, "imported", file, replaces: false, _ => { }, cancellation).ConfigureAwait(false);
+            await _client
+                .SendAsync<RestoreAnswer>(Master, HttpMethod.Post, "/restore/imported", new UploadContent(file, _ => { }), cancellation)
+                .ConfigureAwait(false);
         }
     }
 
@@ -240,9 +245,13 @@ internal sealed class AvailabilityMeasurement : IAsyncDisposable
         {
             try
             {
-                outcome = (await _client.VerifyAsync(Master, new(), cancellation).ConfigureAwait(false)).Outcome;
+                outcome = (
+                    await _client
+                        .SendAsync<VerificationStatus>(Master, HttpMethod.Post, "/cluster/verify", new VerifyRequest(), cancellation)
+                        .ConfigureAwait(false)
+                ).Outcome;
             }
-            catch (NodeException e)
+            catch (NodeFailure e)
             {
                 outcome = $"failed: {e.Message}";
             }

@@ -1,3 +1,4 @@
+using DistDb.Data;
 using System.CommandLine;
 using DistDb.Bench.Compare;
 using DistDb.Tools;
@@ -104,7 +105,7 @@ internal static class BulkCommand
         {
             await peer.ExecuteAsync(NodeRequest.All(statements) with { Timeout = _limit }, cancellation).ConfigureAwait(false);
         }
-        catch (NodeProblemException e)
+        catch (NodeFailure e) when (e.UnreachableReason is null)
             when (e.Statement is { } position && statements[position].Contains(Overflow, StringComparison.Ordinal))
         {
             // The case measures the rollback.

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using System.Net.NetworkInformation;
 using DistDb.Bench.Compare;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Tools;
 using DistDb.Tools.Client;
@@ -181,7 +182,7 @@ internal static class CatchUpCommand
             using var health = await http.GetAsync(new Uri(node, "/health/ready"), cancellation).ConfigureAwait(false);
             return health.IsSuccessStatusCode;
         }
-        catch (NodeException)
+        catch (NodeFailure)
         {
             // It is starting, or catching up.
             return false;

@@ -152,7 +152,7 @@ internal static class LanesCommand
                 await client.RunAsync(peer.AddressOf(id), read, cancellation).ConfigureAwait(false);
                 id++;
             }
-            catch (NodeProblemException e) when (e.Code == "timeout" && Stopwatch.GetElapsedTime(started) < _limit)
+            catch (NodeFailure e) when (e.Code == "timeout" && Stopwatch.GetElapsedTime(started) < _limit)
             {
                 // The node is still applying the transaction. A read waits for that only until the node's --timeout.
             }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Data;
 using DistDb.Tools.Client;
 
 namespace DistDb.Bench.Growth;
@@ -48,7 +49,7 @@ internal sealed class WriteProbe : IAsyncDisposable
                 await _client.RunAsync(node, insert, _stop.Token).ConfigureAwait(false);
                 NoteWrite();
             }
-            catch (Exception e) when (e is NodeException or OperationCanceledException)
+            catch (Exception e) when (e is NodeFailure or OperationCanceledException)
             {
                 // A failed write is part of a pause.
             }

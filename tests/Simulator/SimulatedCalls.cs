@@ -24,7 +24,10 @@ internal sealed class SimulatedCalls(RandomCluster cluster) : TimeProvider, ICal
 
     /// <summary>Creates the state of a new client, with the current members in a random order.</summary>
     public Cluster Connect(HttpClient unused) =>
-        new([.. cluster.Random.Shuffled(cluster.Members).Select(machine => SimulatedCluster.AddressOf(machine.Id))], token: null, unused)
+        new(
+            [.. cluster.Random.Shuffled(cluster.Members).Select(machine => SimulatedCluster.AddressOf(machine.Id))],
+            new(unused, token: null, given: [])
+        )
         {
             Transport = this,
             Time = this,

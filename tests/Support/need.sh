@@ -2,7 +2,7 @@
 
 # What the tests in tests/Full and the native build run, as arguments for "need".
 full_test_programs=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base nginx=nginx-light gcc=build-essential
-  python3=python3)
+  haproxy=haproxy python3=python3)
 
 has() { # program...
   local program
@@ -30,7 +30,7 @@ need() { # program=debian-package...
     "${as_root[@]}" apt-get update -qq || true
     if "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; then
       # The tests need only the programs of these packages, but they also start servers.
-      for server in prometheus postgresql nginx-light; do
+      for server in prometheus postgresql nginx-light haproxy; do
         [[ " ${missing[*]} " != *" $server "* || ! -d /run/systemd/system ]] || "${as_root[@]}" systemctl disable --now "${server%-light}"
       done
       return 0

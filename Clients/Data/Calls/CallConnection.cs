@@ -41,6 +41,9 @@ internal sealed class CallConnection : IFrameReceiver
     /// <summary>The version of its node's SQLite.</summary>
     public required string SqliteVersion { get; init; }
 
+    /// <summary>The id of its node's cluster; null if the node is too old to send it.</summary>
+    public required string? ClusterId { get; init; }
+
     /// <summary>False after it has ended, or either side has announced that.</summary>
     public bool AcceptsCalls => !_isClosing;
 
@@ -58,7 +61,12 @@ internal sealed class CallConnection : IFrameReceiver
             throw NodeFailure.NotADistDbNode(server, (int)response.StatusCode, mayBeDone: false);
         }
 
-        var connection = new CallConnection(server, socket, limits) { Node = node, SqliteVersion = sqlite };
+        var connection = new CallConnection(server, socket, limits)
+        {
+            Node = node,
+            SqliteVersion = sqlite,
+            ClusterId = NodeHttp.ClusterIdOf(response),
+        };
         _ = connection.ReadAsync();
         return connection;
 

@@ -46,7 +46,13 @@ internal sealed class NetworkTransport(NodeHttp http, ConnectionLimits limits) :
     /// <summary>The connection that is open or being opened; null if there is none.</summary>
     private Task<CallConnection>? Find(Uri server) =>
         _connections.TryGetValue(server, out var connection)
-        && (!connection.IsCompleted || connection is { IsCompletedSuccessfully: true, Result.AcceptsCalls: true })
+        && (
+            !connection.IsCompleted
+            || (
+                connection is { IsCompletedSuccessfully: true, Result: { AcceptsCalls: true } open }
+                && !http.IsOutdated(server, open.ClusterId)
+            )
+        )
             ? connection
             : null;
 

@@ -3,29 +3,81 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Net.WebSockets;
-using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Text;
+using DistDb.Data.Core;
 
 namespace DistDb.Data.Calls;
 
-/// <summary>Sends a client's HTTP requests to nodes: those that open connections for calls, and those about the outbox.</summary>
+/// <summary>
+/// Sends the HTTP requests of the provider and the tools, once each. Thread safe.
+/// <para>
+/// An address that a node reports, such as the master's, may lead elsewhere from here: behind a tunnel, <c>127.0.0.1:8080</c> is the user's
+/// own cluster. So a request to such a *learned* address names the cluster of the given addresses, and any other cluster refuses it.
+/// </para>
+/// </summary>
 /// <param name="http">Sends the requests, without a timeout of its own.</param>
-/// <param name="token">The bearer token; null for none, or that of the HTTP client.</param>
-internal sealed class NodeHttp(HttpClient http, string? token)
+/// <param name="token">The bearer token, or null.</param>
+/// <param name="given">The addresses that the user has chosen. A new cluster may replace the one there.</param>
+internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri> given)
 {
+    /// <summary>In a response, the id of the node's cluster. In a request, the id of the only cluster that may execute it.</summary>
+    public const string ClusterHeader = "X-DistDb-Cluster";
+
+    private static readonly string _unformed = Guid.Empty.ToString();
+
     private readonly AuthenticationHeaderValue? _authorization = token is null ? null : new("Bearer", token);
+
+    // The last id from a given address. Null if there is none: nodes of version 0.4 neither send nor check it.
+    private volatile string? _clusterId;
+
+    /// <summary>The cluster that a response comes from; null if it names none.</summary>
+    public static string? ClusterIdOf(HttpResponseMessage response) =>
+        response.Headers.TryGetValues(ClusterHeader, out var values) ? values.First() : null;
+
+    /// <summary>Creates the sender for the nodes of another cluster, with the same token and sockets.</summary>
+    public NodeHttp For(IReadOnlyList<Uri> others) => new(http, token, others);
+
+    /// <summary>Whether an open connection leads to a learned node of a cluster that is no longer at the given addresses.</summary>
+    /// <param name="server">Its address.</param>
+    /// <param name="clusterId">The id in its handshake, or null.</param>
+    public bool IsOutdated(Uri server, string? clusterId) =>
+        clusterId != _clusterId && clusterId is not null && _clusterId is not null && !given.Contains(server);
 
     /// <summary>Sends a request without a body, and returns the body of its response.</summary>
     /// <exception cref="NodeFailure">The node did not respond, or responded with an error.</exception>
     public async Task<byte[]> SendAsync(Uri server, HttpMethod method, string path, CancellationToken cancellation)
     {
-        using var request = new HttpRequestMessage(method, new Uri(server, path)) { Headers = { Authorization = _authorization } };
+        using var request = new HttpRequestMessage(method, new Uri(server, path));
+        return await SendAsync(server, request, response => response.Content.ReadAsByteArrayAsync(cancellation), cancellation)
+            .ConfigureAwait(false);
+    }
+
+    /// <summary>Sends a request, and reads its response as it arrives.</summary>
+    /// <param name="server">The base address of the request.</param>
+    /// <param name="request">The request, which the caller owns.</param>
+    /// <param name="read">Reads a response that is no error.</param>
+    /// <param name="cancellation">Cancels the request; its outcome is then unknown.</param>
+    /// <param name="accepted">An error status whose body is a regular response; null for none.</param>
+    /// <exception cref="NodeFailure">The node did not respond completely, or responded with an error.</exception>
+    public async Task<T> SendAsync<T>(
+        Uri server,
+        HttpRequestMessage request,
+        Func<HttpResponseMessage, Task<T>> read,
+        CancellationToken cancellation,
+        HttpStatusCode? accepted = null
+    )
+    {
         try
         {
-            using var response = await http.SendAsync(request, cancellation).ConfigureAwait(false);
+            using var response = await BeginAsync(server, request, cancellation).ConfigureAwait(false);
+            if (response.IsSuccessStatusCode || response.StatusCode == accepted)
+            {
+                return await read(response).ConfigureAwait(false);
+            }
+
             var body = await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false);
-            return response.IsSuccessStatusCode ? body : throw NodeFailure.Problem(server, response, body, mayBeDone: true);
+            throw NodeFailure.Problem(server, response, body, mayBeDone: true);
         }
         catch (Exception e) when (IsLoss(e) && !cancellation.IsCancellationRequested)
         {
@@ -52,7 +104,6 @@ internal sealed class NodeHttp(HttpClient http, string? token)
     {
         var key = Convert.ToBase64String(RandomNumberGenerator.GetBytes(16));
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(server, Frame.Path));
-        request.Headers.Authorization = _authorization;
         request.Headers.Add("Connection", "Upgrade");
         request.Headers.Add("Upgrade", "websocket");
         request.Headers.Add("Sec-WebSocket-Version", "13");
@@ -61,7 +112,7 @@ internal sealed class NodeHttp(HttpClient http, string? token)
         using var limit = new CancellationTokenSource(timeout);
         try
         {
-            var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, limit.Token).ConfigureAwait(false);
+            var response = await BeginAsync(server, request, limit.Token).ConfigureAwait(false);
             if (response.StatusCode == HttpStatusCode.SwitchingProtocols && HasAccepted(response, key))
             {
                 var stream = await response.Content.ReadAsStreamAsync(CancellationToken.None).ConfigureAwait(false);
@@ -80,22 +131,67 @@ internal sealed class NodeHttp(HttpClient http, string? token)
         }
     }
 
+    /// <summary>Sends a request with the token and the cluster's id, and waits for the headers of its response.</summary>
+    private async Task<HttpResponseMessage> BeginAsync(Uri server, HttpRequestMessage request, CancellationToken cancellation)
+    {
+        var isGiven = given.Contains(server);
+        request.Headers.Authorization = _authorization;
+        if (!isGiven && await FindClusterIdAsync(cancellation).ConfigureAwait(false) is { } expected)
+        {
+            request.Headers.Add(ClusterHeader, expected);
+        }
+
+        var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellation).ConfigureAwait(false);
+        if (isGiven && ClusterIdOf(response) is { } id)
+        {
+            _clusterId = id;
+        }
+
+        return response;
+    }
+
+    /// <summary>Requests the id again if the node had none yet, as when an application starts together with a new cluster.</summary>
+    private async Task<string?> FindClusterIdAsync(CancellationToken cancellation)
+    {
+        for (var i = 0; i < given.Count && _clusterId == _unformed; i++)
+        {
+            try
+            {
+                await SendAsync(given[i], HttpMethod.Get, "/health/live", cancellation).ConfigureAwait(false);
+            }
+            catch (NodeFailure)
+            {
+                // Another node may know it. Otherwise the request names the empty id, and is refused.
+            }
+        }
+
+        return _clusterId;
+    }
+
     [SuppressMessage("Security", "CA5350", Justification = "The protocol prescribes it, and it protects nothing.")]
     private static bool HasAccepted(HttpResponseMessage response, string key) =>
         response.Headers.TryGetValues("Sec-WebSocket-Accept", out var values)
         && values.First() == Convert.ToBase64String(SHA1.HashData(Encoding.ASCII.GetBytes($"{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11")));
 
     /// <summary>
-    /// HttpClient throws a bare <see cref="SocketException"/> if the server closes a connection right after accepting it.
+    /// Whether an exception means that there is no response. HttpClient throws a bare <see cref="SocketException"/> if the server closes a
+    /// connection right after accepting it.
     /// </summary>
-    private static bool IsLoss(Exception e) => e is HttpRequestException or IOException or SocketException or OperationCanceledException;
+    public static bool IsLoss(Exception e) => e is HttpRequestException or IOException or SocketException or OperationCanceledException;
 
     private static string Reason(Exception e) =>
-        e switch
+        (e, e.GetBaseException()) switch
         {
-            OperationCanceledException => "it does not respond",
-            HttpRequestException { InnerException: AuthenticationException { InnerException: { } inner } } => $"TLS: {inner.Message}",
-            HttpRequestException { InnerException: { } inner } => inner.Message,
-            _ => e.Message,
+            (OperationCanceledException { InnerException: TimeoutException }, _) =>
+                $"no TLS handshake within {ClientHandler.HandshakeTimeout.TotalSeconds:0} s",
+            (OperationCanceledException, _) => "it does not respond",
+            (_, SocketException socket) => socket.SocketErrorCode switch
+            {
+                SocketError.ConnectionRefused => "connection refused",
+                SocketError.ConnectionReset => "connection closed by the server",
+                SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain => "unknown host name",
+                _ => socket.Message,
+            },
+            var (_, innermost) => TlsFailure.Describe(e) ?? innermost.Message,
         };
 }

@@ -29,14 +29,13 @@ internal sealed class Cluster
     private long _index;
 
     /// <param name="servers">The addresses of the nodes. Requests begin with the first.</param>
-    /// <param name="token">The bearer token; null for none, or that of the HTTP client.</param>
-    /// <param name="http">Sends the requests, without a timeout of its own.</param>
+    /// <param name="http">Sends the requests.</param>
     /// <param name="trusted">The nodes of other clusters to which databases may move; null or empty to follow none.</param>
-    public Cluster(Uri[] servers, string? token, HttpClient http, Uri[]? trusted = null)
+    public Cluster(Uri[] servers, NodeHttp http, Uri[]? trusted = null)
     {
-        Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, token, http)) : null;
+        Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, http.For(others))) : null;
         _servers = servers;
-        Http = new(http, token);
+        Http = http;
         Transport = Network = new(Http, new(servers.Length > 1 ? ConnectionLimits.FailoverSilence : ConnectionLimits.SingleServerSilence));
         _leader = new(servers.Length, FindIdAsync);
     }
@@ -86,15 +85,14 @@ internal sealed class Cluster
                 settings.Ca,
                 string.Join<Uri>(',', settings.TrustedServers)
             ),
-            key => new(settings.Servers, key.Token, HttpClients.Of(key.Ca), settings.TrustedServers)
+            key => new(settings.Servers, new(HttpClients.Of(key.Ca), key.Token, settings.Servers), settings.TrustedServers)
         );
 
     /// <summary>Creates the state for the connections of a data source with its own handler.</summary>
     public static Cluster Of(ParsedConnectionString settings, HttpMessageHandler handler) =>
         new(
             settings.Servers,
-            settings.Token,
-            new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan },
+            new(new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan }, settings.Token, settings.Servers),
             settings.TrustedServers
         );
 
@@ -374,6 +372,7 @@ internal sealed class Cluster
             Counters = outcome == DistDbOutcome.Unknown ? SessionCounters.Unknown : failure.Error?.Counters,
             OpenTransaction = failure.TransactionState == "open" ? failure.Error!.Transaction : null,
             Server = failure.Server,
+            Failure = failure,
             WriteId = request.MayWrite ? request.Id : null,
             HttpStatus = failure.Status,
             MovedTo = failure.Error?.Address,

@@ -17,6 +17,9 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     /// <summary>The HTTP status; 0 if the node did not respond.</summary>
     public int Status { get; init; }
 
+    /// <summary>Why no node of the cluster has responded at this address, without a full stop; null after any other response.</summary>
+    public string? UnreachableReason { get; private init; }
+
     /// <summary>The node's response; null if there is none.</summary>
     public CallError? Error { get; private init; }
 
@@ -63,6 +66,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
         )
         {
             MayHaveBeenExecuted = mayBeDone,
+            UnreachableReason = reason.TrimEnd('.'),
         };
 
     /// <summary>A schema change was not executed, because the master cannot be reached.</summary>
@@ -71,7 +75,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
             unreachable.Server,
             "not_master",
             $"Only the master may change the schema, and {unreachable.Message} Wait until it is available, or make another node the master "
-                + "with 'distdb promote <id>'.",
+                + "with 'distdb promote <id>'. Behind a proxy or tunnel, run 'distdb settings --schema-changes forward'.",
             unreachable
         );
 
@@ -98,7 +102,10 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
             using var json = JsonDocument.Parse(body);
             if (json.RootElement.ValueKind == JsonValueKind.Object && Text(json.RootElement, "code") is { } code and not "not_found")
             {
-                return Of(server, new(code, status, Text(json.RootElement, "detail") ?? code));
+                // For the caller, a node at whose address another cluster responds is like one that is down.
+                return code == "wrong_cluster"
+                    ? Unreachable(server, "from this machine, that address leads to another cluster", mayBeDone: false)
+                    : Of(server, new(code, status, Text(json.RootElement, "detail") ?? code) { Master = Text(json.RootElement, "master") });
             }
         }
         catch (JsonException)
@@ -110,12 +117,13 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     }
 
     /// <summary>The server responded, but is not a DistDb node, or one that does not know the request.</summary>
-    public static NodeFailure NotADistDbNode(Uri server, int status, bool mayBeDone) =>
+    public static NodeFailure NotADistDbNode(Uri server, int status, bool mayBeDone, Exception? inner = null) =>
         new(
             server,
             DistDbException.Unreachable,
             $"{server.GetLeftPart(UriPartial.Authority)} did not respond like a DistDb node of version 0.4 or later (HTTP {status}). "
-                + "Check the connection string's Servers."
+                + "Check the address, and any proxy in between.",
+            inner
         )
         {
             MayHaveBeenExecuted = mayBeDone,

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json.Serialization;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Api.Sessions;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -33,6 +34,7 @@ internal sealed class BackupEndpoints(
     DatabaseLoader loader,
     NodeMonitor monitor,
     SchemaGate schema,
+    NodeProxy proxy,
     Gates gates
 )
 {
@@ -121,7 +123,7 @@ internal sealed class BackupEndpoints(
             : Problem.ToResult(failure);
     }
 
-    private Task<IResult> RestoreStoredAsync(HttpContext context, StoredBackups stored) => TransferAsync(context, async folder =>
+    private Task<IResult> RestoreStoredAsync(HttpContext context, StoredBackups stored) => TransferAtMasterAsync(context, async folder =>
         {
             var started = Stopwatch.GetTimestamp();
             var request = await JsonBody.ReadAsync(
@@ -149,7 +151,7 @@ internal sealed class BackupEndpoints(
             return failure is null ? await LoadAsync(file, started, context) : Problem.ToResult(failure);
         });
 
-    private Task<IResult> RestoreAsync(string database, HttpContext context) => TransferAsync(context, async folder =>
+    private Task<IResult> RestoreAsync(string database, HttpContext context) => TransferAtMasterAsync(context, async folder =>
         {
             var started = Stopwatch.GetTimestamp();
             var name = ReadName(database);
@@ -271,6 +273,40 @@ internal sealed class BackupEndpoints(
         }
     }
 
+    /// <summary>
+    /// Like <see cref="TransferAsync"/>, but with <c>?forward=true</c>, another node passes the request on to the master. A client behind a
+    /// load balancer or tunnel cannot choose its node.
+    /// </summary>
+    public async Task<IResult> TransferAtMasterAsync(HttpContext context, Func<string, Task<IResult>> handle)
+    {
+        const string Forward = "forward";
+
+        // The general limit is for requests that are held in memory. It would also keep Kestrel from reading the rest of a refused file,
+        // and a proxy that is still sending would then report a broken connection instead of the refusal.
+        context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
+        if (QueryFlag.Read(context.Request, Forward) != true || schema.IsMaster)
+        {
+            return await TransferAsync(context, handle);
+        }
+
+        // Only once, because two nodes can take each other for the master for a moment.
+        context.Request.QueryString = QueryString.Create(
+            context.Request.Query.ExceptBy([Forward], pair => pair.Key, StringComparer.OrdinalIgnoreCase)
+        );
+        using var slot = gates.Transfers.Enter(context);
+        return await proxy.ForwardToMasterAsync(context) switch
+        {
+            null => Results.Empty,
+            { MayHaveArrived: true, Why: var why } => Problem.ToResult(
+                new(FailureCode.OutcomeUnknown, $"{why} The database has either its old content or the complete new one; check it.")
+            ),
+            { Why: var why } => Problem.ToResult(
+                new(FailureCode.NotMaster, $"{why} Nothing was done; wait for it, or make another node the master with 'distdb promote'."),
+                [new("master", schema.MasterAddress)]
+            ),
+        };
+    }
+
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
     public async Task<IResult> TransferAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
@@ -314,8 +350,6 @@ internal sealed class BackupEndpoints(
     /// <exception cref="DiskFullException">The disk has no room to import it.</exception>
     internal static async Task ReceiveAsync(HttpContext context, string path)
     {
-        // The general limit is for requests that are held in memory.
-        context.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
         await using var file = new CountedFile(path, FileMode.CreateNew);
 
         // Checked before each piece, because a chunked body has no known length and the disk may fill up in the meantime.

@@ -101,7 +101,7 @@ internal static class MoveEndpoints
         });
 
     private static Task<IResult> ImportAsync(string database, HttpContext context, DatabaseMoves moves, BackupEndpoints files) =>
-        files.TransferAsync(context, async folder =>
+        files.TransferAtMasterAsync(context, async folder =>
         {
             var (name, path) = (ReadName(database), Path.Combine(folder, "upload"));
             if (files.RefusalToRestore(BackupEndpoints.ReadName(name)) is { } refusal)

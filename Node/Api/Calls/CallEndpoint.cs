@@ -3,6 +3,7 @@ using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Calls;
@@ -14,6 +15,7 @@ namespace DistDb.Node.Api.Calls;
 internal sealed class CallEndpoint(
     ClusterTopology topology,
     LocalDatabases local,
+    NodeReadiness readiness,
     Authority authority,
     TokenDirectory directory,
     CallService calls,
@@ -31,6 +33,9 @@ internal sealed class CallEndpoint(
     public CallService Calls => calls;
 
     public CallAdmission Admission => admission;
+
+    /// <inheritdoc cref="NodeReadiness.IsReady"/>
+    public bool IsNodeReady => readiness.IsReady;
 
     public ILogger Logger => logger;
 

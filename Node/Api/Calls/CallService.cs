@@ -22,7 +22,7 @@ internal sealed partial class CallService(
     ClusterTopology topology,
     QueryService queries,
     TransactionService transactions,
-    StreamOwnerProxy proxy,
+    NodeProxy proxy,
     SchemaGate schema,
     AccessControl accessControl,
     RequestMetrics metrics,

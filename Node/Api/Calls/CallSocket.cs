@@ -13,6 +13,12 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
     /// <summary>A connection without calls is closed after two minutes, like one for HTTP.</summary>
     private const int IdleTicksMax = 120;
 
+    /// <summary>
+    /// A node that is not ready for longer than an election asks its clients to connect again. A load balancer chooses a node only for new
+    /// connections, so its clients would otherwise get old rows and <c>no_quorum</c> for as long as this node is cut off.
+    /// </summary>
+    private const int UnreadyTicksMax = 3;
+
     /// <summary>A client has this long to close the connection after the node has asked for that, and its calls have ended.</summary>
     private const int ClosingTicksMax = 2;
 
@@ -181,7 +187,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
     /// <summary>Shows the client that the node is alive, and ends what waits for the client for too long.</summary>
     private async Task WatchAsync(PeriodicTimer timer)
     {
-        var (idleTicks, closingTicks, rejectedTicks) = (0, 0, 0);
+        var (idleTicks, closingTicks, rejectedTicks, unreadyTicks) = (0, 0, 0, 0);
         while (await timer.WaitForNextTickAsync())
         {
             var isSending = !Writer.IsIdle;
@@ -198,12 +204,13 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
             }
 
             rejectedTicks = client.Authorize().Refusal is { Code: FailureCode.Unauthorized } ? rejectedTicks + 1 : 0;
+            unreadyTicks = endpoint.IsNodeReady ? 0 : unreadyTicks + 1;
             var isStalled = Math.Max(isSending ? rejectedTicks : 0, Writer.LongestWait / _tick) >= StalledTicksMax;
             if (isStalled || closingTicks >= ClosingTicksMax || _fault is not null)
             {
                 socket.Abort();
             }
-            else if (idleTicks >= IdleTicksMax || rejectedTicks > 0)
+            else if (idleTicks >= IdleTicksMax || rejectedTicks > 0 || unreadyTicks >= UnreadyTicksMax)
             {
                 AskToClose();
             }

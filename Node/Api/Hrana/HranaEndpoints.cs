@@ -70,7 +70,7 @@ internal static class HranaEndpoints
         StreamTokenSigner seal,
         Gates gates,
         MemoryBudget budget,
-        StreamOwnerProxy proxy
+        NodeProxy proxy
     ) => ServeAsync(context, backend, store, seal, gates, budget, proxy, RunPipelineAsync);
 
     private static Task CursorAsync(
@@ -80,7 +80,7 @@ internal static class HranaEndpoints
         StreamTokenSigner seal,
         Gates gates,
         MemoryBudget budget,
-        StreamOwnerProxy proxy
+        NodeProxy proxy
     ) => ServeAsync(context, backend, store, seal, gates, budget, proxy, RunCursorAsync);
 
     private static Task ServeAsync(
@@ -90,7 +90,7 @@ internal static class HranaEndpoints
         StreamTokenSigner seal,
         Gates gates,
         MemoryBudget budget,
-        StreamOwnerProxy proxy,
+        NodeProxy proxy,
         Func<Exchange, Task> run
     ) => ReceiveAsync(context, backend.Timeout, gates, budget, async (bytes, body, database, request) =>
         {

@@ -55,7 +55,7 @@ internal static class ActivityEndpoints
         ClusterTopology topology,
         NodeActivity activity,
         ClusterPoll poll,
-        StreamOwnerProxy proxy
+        NodeProxy proxy
     )
     {
         var item = ActivityId.NodeOf(id) is null

@@ -31,7 +31,8 @@ internal sealed class BrowserGuard(ClusterOrigins origins)
             );
         }
 
-        return isOpen && !IsOurs(request.Host.Host)
+        // Browsers always send Host, but HAProxy's health checks do not.
+        return isOpen && request.Host.HasValue && !IsOurs(request.Host.Host)
             ? new(
                 FailureCode.Forbidden,
                 "This cluster has no tokens, so the node only accepts local host names such as localhost (header "

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Tls;
 using Microsoft.AspNetCore.Connections;

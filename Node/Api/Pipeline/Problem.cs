@@ -49,6 +49,7 @@ internal static class Problem
             FailureCode.NoSuchWrite => ("no_such_write", StatusCodes.Status404NotFound, "Write not found"),
             FailureCode.Moving => ("moving", StatusCodes.Status503ServiceUnavailable, "The database is being moved"),
             FailureCode.Moved => ("moved", StatusCodes.Status421MisdirectedRequest, "The database has moved to another cluster"),
+            FailureCode.WrongCluster => ("wrong_cluster", StatusCodes.Status421MisdirectedRequest, "This is another cluster"),
             FailureCode.Internal => ("internal", StatusCodes.Status500InternalServerError, "Internal error"),
             _ => throw new UnreachableException(code.ToString()),
         };

@@ -19,7 +19,7 @@ internal sealed class TransactionEndpoints(
     RequestTimeouts timeouts,
     TransactionLimits limits,
     TransactionService transactions,
-    StreamOwnerProxy proxy,
+    NodeProxy proxy,
     SchemaGate schema,
     Gates gates,
     MemoryBudget budget

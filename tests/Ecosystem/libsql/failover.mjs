@@ -105,6 +105,14 @@ await check('without any node, the error says that nothing was done', [], async 
   assert.throws(() => createFetch({ servers: [servers[0], 'https://127.0.0.1:2'] }), TypeError);
 });
 
+await check('a path among the servers, and a downgrade to http, are refused', [], async () => {
+  const secure = 'https://127.0.0.1:2';
+  assert.throws(() => createFetch({ servers: [`${servers[0]}/db/shop/`] }), /cannot have a path/);
+  assert.throws(() => createFetch({ servers: [secure], trustedServers: servers }), /allowDowngrade/);
+  await assert.rejects(createClient({ url: secure, fetch: createFetch({ servers }) }).execute(insert('a')), /allowDowngrade/);
+  await createClient({ url: secure, fetch: createFetch({ servers, allowDowngrade: true }) }).execute('SELECT 1');
+});
+
 await check('a request that may have written is never reported as without effect', [], async () => {
   const failed = code => Response.json({ baton: null, results: [{ type: 'error', error: { code, message: code } }] });
   const lost = () => Promise.reject(new TypeError('fetch failed'));

@@ -19,10 +19,8 @@ internal sealed class RecordingTransport : ICallTransport
     /// <summary>Creates the data source whose calls pass here.</summary>
     public DistDbDataSource CreateSource(string connectionString)
     {
-        var cluster = new Cluster(ParsedConnectionString.Of(connectionString).Servers, token: null, HttpClients.Of(ca: null))
-        {
-            Transport = this,
-        };
+        var servers = ParsedConnectionString.Of(connectionString).Servers;
+        var cluster = new Cluster(servers, new(HttpClients.Of(ca: null), token: null, servers)) { Transport = this };
         _network = cluster.Network;
         return new(connectionString, cluster);
     }

@@ -18,7 +18,7 @@ public sealed class FenceTests : ICallTransport, IDisposable
 
     public FenceTests()
     {
-        var cluster = new Cluster([new("http://a"), new("http://b")], token: null, HttpClients.Of(ca: null))
+        var cluster = new Cluster([new("http://a"), new("http://b")], new(HttpClients.Of(ca: null), token: null, given: []))
         {
             Transport = this,
             ServerVersion = "",

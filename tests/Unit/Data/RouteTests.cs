@@ -16,7 +16,11 @@ public sealed class RouteTests : ICallTransport, IDisposable
 
     public RouteTests()
     {
-        var home = new Cluster([new("http://home")], token: null, HttpClients.Of(ca: null), [new("http://b1"), new("http://b2")])
+        var home = new Cluster(
+            [new("http://home")],
+            new(HttpClients.Of(ca: null), token: null, given: []),
+            [new("http://b1"), new("http://b2")]
+        )
         {
             Transport = this,
             ServerVersion = "",

@@ -27,7 +27,7 @@ export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kin
   }, [file])
   const existing = databases.find(d => d.name.toLowerCase() === name.toLowerCase())
   const isReplacing = existing !== undefined && kind === 'sqlite'
-  const query = new URLSearchParams({ replace: String(isReplacing), ...(source !== undefined && { source }) })
+  const query = new URLSearchParams({ replace: String(isReplacing), forward: 'true', ...(source !== undefined && { source }) })
   const isAdding = existing !== undefined && kind === 'sql'
   const problem = validName.test(name) ? null : 'Use 1 to 64 letters, digits, _ and -.'
   const run = async (onProgress: (bytes: number) => void, signal: AbortSignal) => {

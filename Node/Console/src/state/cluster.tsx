@@ -53,9 +53,20 @@ export function useNodes(): NodeChoice[] {
  * them if the cluster allows it, or else explains what to do. Null if no node is known yet.
  */
 export function useMasterOrigin(): string | null {
-  const master = useNodes().find(n => n.role === 'master')
+  return useOriginOf(useNodes().find(n => n.role === 'master')?.id)
+}
+
+/**
+ * The origin for requests that a certain node should answer. It is that of the connected node if the other one does not respond, or if the
+ * page comes from a proxy or tunnel: nodes refuse such a page at their own addresses. Null if no node is known yet.
+ */
+export function useOriginOf(id: number | undefined): string | null {
+  const nodes = useNodes()
   const node = useConnectionState('node')
   const base = useConnectionState('base')
+  const wanted = nodes.find(n => n.id === id)
+  const placeOf = (origin: string) => origin.replace(/\/\/(localhost|\[::1\])/, '//127.0.0.1')
+  const isDirect = nodes.some(n => placeOf(n.origin) === placeOf(location.origin))
   // The connected node may have several addresses, and the current one certainly works.
-  return master?.reachable && master.id !== node ? master.origin : base
+  return isDirect && wanted?.reachable && id !== node ? wanted.origin : base
 }

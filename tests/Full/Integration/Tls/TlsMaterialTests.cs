@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using DistDb.Data.Core;
 using DistDb.Node.Tls;
 using DistDb.Tests.Support;
 

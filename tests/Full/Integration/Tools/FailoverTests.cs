@@ -1,5 +1,5 @@
-using System.Net;
 using System.Security.Cryptography.X509Certificates;
+using DistDb.Data;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using DistDb.Tools.Client;
@@ -63,7 +63,7 @@ public sealed class FailoverTests
         cluster.Nodes[1].Intercept = _ => new(400, "sql_error");
         var refused = async () => await SendAsync();
 
-        (await refused.Should().ThrowAsync<NodeProblemException>()).Which.Code.Should().Be("sql_error");
+        (await refused.Should().ThrowAsync<NodeFailure>()).Which.Code.Should().Be("sql_error");
         cluster.Nodes.Select(node => node.Requests.Count).Should().Equal(1, 2);
 
         Task<long> SendAsync() =>
@@ -82,7 +82,7 @@ public sealed class FailoverTests
         using var connection = await OpenAsync(proxy, authority);
         var refusal = $"This needs the node at {master.Address}, but the cluster was reached by https.*";
 
-        await connection.Awaiting(c => c.FindMasterAsync(default)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
+        await connection.Awaiting(c => c.SendToMasterAsync(NeedMasterAsync)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
         await connection.Awaiting(c => c.SendAsync(NeedMasterAsync, default)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
         string[][] commands =
         [
@@ -100,7 +100,7 @@ public sealed class FailoverTests
         Task<bool> NeedMasterAsync(Uri node) =>
             node.Scheme == Uri.UriSchemeHttp
                 ? Task.FromResult(true)
-                : throw new NodeProblemException(node, HttpStatusCode.Conflict, "not_master", "", null) { Master = new(master.Address) };
+                : throw NodeFailure.Of(node, new("not_master", 403, "") { Master = master.Address });
     }
 
     [Fact]

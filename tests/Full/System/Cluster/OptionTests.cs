@@ -252,6 +252,7 @@ public sealed class OptionTests : IDisposable
         target.StartAll();
         await target.WaitUntilReadyAsync();
         var move = $"move {database} --to {target.Master.Address} --to-token-file {{folder}}/token --to-ca {_authority.CaPath}";
+        move += " --allow-downgrade";
         await ShouldPrintAsync($"{move} --cancel", "stays in this cluster");
         await ShouldPrintAsync($"{move} --address https://localhost:1", "has moved to https://localhost:1");
         (await RunAsync($"move {database} --take-back --force")).Error.Should().Contain("no longer has its file");

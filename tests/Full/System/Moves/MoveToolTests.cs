@@ -211,7 +211,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
         (await SendAsync(Target, "main", "CREATE DATABASE orphan")).IsOk.Should().BeTrue();
         string[] force = ["move", "orphan", "--take-back", "--force", .. here];
         await RequireFailureAsync([.. force, "--to-token-file", TokenFileOf(Target)], "The target still has");
-        (await RunAsync(force)).ExitCode.Should().NotBe(ExitCode.Success, "the target refuses the source's token");
+        await RequireFailureAsync(force, "The target requires its own admin token");
         (await RunAsync(move)).Output.Should().Contain("recovered target").And.NotContain("--take-back");
         (await SendAsync(Target, "main", "DROP DATABASE orphan")).IsOk.Should().BeTrue();
         (await AcceptsWritesAsync(Source, "orphan")).Should().BeFalse();
@@ -359,7 +359,11 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
         var database = $"doubt_{isTransaction}".ToLowerInvariant();
         var text = ConnectionString(database, await pair.CreateAsync(database));
         var settings = ParsedConnectionString.Of(text);
-        var cluster = new DistDb.Data.Cluster(settings.Servers, settings.Token, HttpClients.Of(ca: null), settings.TrustedServers);
+        var cluster = new DistDb.Data.Cluster(
+            settings.Servers,
+            new(HttpClients.Of(ca: null), settings.Token, settings.Servers),
+            settings.TrustedServers
+        );
         var lossy = new LosingTransport(cluster.Network, () => MoveAsync(database, Source, Target));
         cluster.Transport = lossy;
         await using var source = new DistDbDataSource(text, cluster);

@@ -1,13 +1,12 @@
 import { Badge, Button, Skeleton, Table } from '@mantine/core'
 import { useState } from 'react'
-import { originOf } from '../../api/connection'
 import type { Backup, BackupsAnswer, Member } from '../../api/types'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { Panel } from '../../components/Panel'
 import { right, ScrollTable } from '../../components/ScrollTable'
 import { formatInteger, formatTime } from '../../format'
-import { useClusterValue, useConnectionState } from '../../state/cluster'
+import { useClusterValue, useOriginOf } from '../../state/cluster'
 import { useGet } from '../../state/request'
 import { RestoreDialog } from './RestoreDialog'
 
@@ -16,9 +15,7 @@ export function BackupList({ node }: { node: Member }) {
   const { archive } = node.status!
   // Nodes learn late of the backups of others.
   const newest = useClusterValue(c => Math.max(0, ...(c?.nodes ?? []).map(m => Date.parse(m.status?.newest_backup_at ?? '') || 0)))
-  // The connected node may have several addresses, and the current one certainly works.
-  const base = useConnectionState('base')
-  const origin = useConnectionState('node') === node.id ? base! : originOf(node.address)
+  const origin = useOriginOf(node.id)!
   const { data, error, isLoading, reload } = useGet<BackupsAnswer>('/backups', newest, origin)
   const [restored, setRestored] = useState<Backup | 'point' | null>(null)
   return (

@@ -35,7 +35,7 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
       ? { backup: backup.name }
       : { at: point === 'time' ? new Date(time).toISOString() : point === 'entry' ? entry : 'last' }
     const { database, index, warnings } = await connection
-      .request<RestoreAnswer>('/backups/restore', {
+      .request<RestoreAnswer>('/backups/restore?forward=true', {
         method: 'POST',
         ...(master !== null && { base: master }),
         body: { database: name, source, ...what },

@@ -12,12 +12,12 @@ using Answer = DistDb.Data.Calls.Answer;
 namespace DistDb.Node.Api.Sessions;
 
 /// <summary>
-/// Forwards a request to the node that owns its stream or transaction. The client's credentials are forwarded and checked there again. So
-/// clients can use any node, for example behind a load balancer.
+/// Forwards a request to the only node that can answer it: the owner of its stream or transaction, or the master for a restore. The client's
+/// credentials are forwarded and checked there again. So clients can use any node, for example behind a load balancer.
 /// </summary>
 /// <param name="topology">Provides the members' addresses.</param>
 /// <param name="tls">Provides the trusted certificates.</param>
-internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) : IDisposable
+internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDisposable
 {
     /// <summary>
     /// The answer to a forwarded call arrives before its memory is reserved. Most are those of schema changes, without rows.
@@ -35,11 +35,25 @@ internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) :
     /// <summary>Forwards the request to another node, and writes its response.</summary>
     /// <param name="context">The request; its body was already read.</param>
     /// <returns>Null, or why there is no response. Then nothing was written.</returns>
-    public async Task<Unanswered?> ForwardAsync(HttpContext context, NodeId owner, ReadOnlyMemory<byte> body)
+    public Task<Unanswered?> ForwardAsync(HttpContext context, NodeId owner, ReadOnlyMemory<byte> body) =>
+        ForwardAsync(context, owner, "The stream's node", new ReadOnlyMemoryContent(body));
+
+    /// <summary>Forwards a request to the master while its body arrives, whatever its size, and writes the response.</summary>
+    /// <returns>Null, or why there is no response. Then nothing was written.</returns>
+    public Task<Unanswered?> ForwardToMasterAsync(HttpContext context) =>
+        ForwardAsync(
+            context,
+            topology.Master,
+            "The master node",
+            new StreamContent(context.Request.Body) { Headers = { ContentLength = context.Request.ContentLength } }
+        );
+
+    /// <param name="role">How errors name the other node, before its id.</param>
+    private async Task<Unanswered?> ForwardAsync(HttpContext context, NodeId owner, string role, HttpContent body)
     {
         if (topology.AddressOf(owner) is not { Length: > 0 } address)
         {
-            return new($"The stream's node {owner} is no longer a member of the cluster.", MayHaveArrived: false);
+            return new($"{role} {owner} is no longer a member of the cluster.", MayHaveArrived: false);
         }
 
         using var request = new HttpRequestMessage(
@@ -47,9 +61,13 @@ internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) :
             address + context.Request.Path + context.Request.QueryString
         )
         {
-            Content = new ReadOnlyMemoryContent(body),
+            Content = body,
             Version = HttpVersion.Version11,
         };
+
+        // Lets the other node refuse a file before it is sent.
+        request.Headers.ExpectContinue = body is StreamContent;
+        request.Headers.Add(NodeHttp.ClusterHeader, topology.ClusterId.ToString());
         foreach (var name in _forwarded)
         {
             if (context.Request.Headers[name] is [{ } value])
@@ -78,7 +96,7 @@ internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) :
                             or HttpRequestError.ConnectionError
                             or HttpRequestError.SecureConnectionError
                     };
-            return new($"The stream's node {owner} cannot be reached ({e.Message}).", MayHaveArrived: !isUnsent);
+            return new($"{role} {owner} cannot be reached ({e.Message}).", MayHaveArrived: !isUnsent);
         }
 
         using (response)
@@ -114,7 +132,7 @@ internal sealed class StreamOwnerProxy(ClusterTopology topology, TlsStore tls) :
             );
         }
 
-        var network = new NetworkTransport(new(_http.Current, token), new(ConnectionLimits.FailoverSilence, AnswerBytesMax));
+        var network = new NetworkTransport(new(_http.Current, token, given: []), new(ConnectionLimits.FailoverSilence, AnswerBytesMax));
         try
         {
             return await network.CallAsync(new(address), call, cancellation);

@@ -1,6 +1,6 @@
 using System.Security.Authentication;
 
-namespace DistDb.Node.Tls;
+namespace DistDb.Data.Core;
 
 /// <summary>Explains why a connection failed if one side used http and the other TLS, or if a certificate was rejected.</summary>
 internal static class TlsFailure
