@@ -270,7 +270,10 @@ public sealed class DistDbConnection : DbConnection
                 when (e.IsTransient && (limit == Timeout.InfiniteTimeSpan || TimeProvider.System.GetElapsedTime(started) < limit))
             {
                 // After a conflict, the leader queues the statement, so a pause would not help.
-                await Task.Delay(e.Code == "busy" ? TimeSpan.Zero : Backoff.Delay(failureCount++, TimeSpan.Zero), cancellationToken)
+                await Task.Delay(
+                        e.Code == ErrorCodes.Busy ? TimeSpan.Zero : Backoff.Delay(failureCount++, TimeSpan.Zero),
+                        cancellationToken
+                    )
                     .ConfigureAwait(false);
             }
         }

@@ -186,7 +186,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
             SessionStep.ReportLoss => _transaction!.DescribeLoss(),
             SessionStep.Refuse(var message, var code) => new(
                 message,
-                code == SessionStep.Refuse.ReadOnly ? "forbidden" : "sql_error",
+                code == SessionStep.Refuse.ReadOnly ? ErrorCodes.Forbidden : ErrorCodes.SqlError,
                 isTransient: false,
                 DistDbOutcome.NotDone
             )

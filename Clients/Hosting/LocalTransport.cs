@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Calls;
+using DistDb.Data.Core;
 using DistDb.Node.Api.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
@@ -64,7 +65,7 @@ internal sealed class LocalTransport(DistDbNode owner, Uri address, ICallTranspo
                 End(
                     stopping.IsCancellationRequested
                         ? NodeFailure.Unreachable(server, "the node in this application has stopped", mayBeDone: true)
-                        : new(server, "cancelled", "The call was cancelled.") { MayHaveBeenExecuted = true }
+                        : new(server, ErrorCodes.Cancelled, "The call was cancelled.") { MayHaveBeenExecuted = true }
                 );
             }
         }

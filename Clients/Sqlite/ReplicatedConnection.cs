@@ -137,7 +137,7 @@ internal sealed class ReplicatedConnection
             {
                 Query("SELECT 1");
             }
-            catch (DistDbException e) when (e.Code == "no_such_database")
+            catch (DistDbException e) when (e.Code == ErrorCodes.NoSuchDatabase)
             {
                 CreateDatabase(e);
             }
@@ -226,7 +226,7 @@ internal sealed class ReplicatedConnection
 
                 return reader;
             }
-            catch (DistDbException e) when (IsAutocommit && (!wasAutocommit || e.Code == "constraint"))
+            catch (DistDbException e) when (IsAutocommit && (!wasAutocommit || e.Code == ErrorCodes.Constraint))
             {
                 RolledBack();
                 throw;
@@ -284,7 +284,7 @@ internal sealed class ReplicatedConnection
             {
                 return _descriptions[statement.Sql] = [.. Query(query.Sql).Select(row => new ColumnDescription(row))];
             }
-            catch (DistDbException e) when (e.Code == "forbidden")
+            catch (DistDbException e) when (e.Code == ErrorCodes.Forbidden)
             {
                 // The leader executes more queries in a transaction than it describes, such as those with sqlite_version().
                 return null;
@@ -361,7 +361,7 @@ internal sealed class ReplicatedConnection
         {
             Query(Request.Creates ? $"CREATE DATABASE IF NOT EXISTS {SqlName.Quote(_connection.Database)}" : throw missing);
         }
-        catch (DistDbException e) when (e.Code is "no_such_database" or "forbidden")
+        catch (DistDbException e) when (e.Code is ErrorCodes.NoSuchDatabase or ErrorCodes.Forbidden)
         {
             // Only here: callers take this code to mean that there is no database, which an unreachable cluster must not suggest.
             throw ResultCodes.SqlError($"unable to open database file: {e.Message}", SQLITE_CANTOPEN);
@@ -416,7 +416,8 @@ internal sealed class ReplicatedConnection
             Query("BEGIN");
             throw;
         }
-        catch (DistDbException e) when (e is { Code: "too_large", Outcome: DistDbOutcome.NotDone } && IsAutocommit && !statement.IsRead)
+        catch (DistDbException e)
+            when (e is { Code: ErrorCodes.TooLarge, Outcome: DistDbOutcome.NotDone } && IsAutocommit && !statement.IsRead)
         {
             // The readers of BEGIN and COMMIT hold nothing that must be disposed.
             return ThreadPoolGrowth.Wait(

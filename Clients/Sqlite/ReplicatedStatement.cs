@@ -181,7 +181,7 @@ internal sealed class ReplicatedStatement
         catch (DistDbException e)
         {
             _ = Reset();
-            var isInvalidWrite = e.Code == "sql_error" && _statement is { Control: null, IsRead: false };
+            var isInvalidWrite = e.Code == ErrorCodes.SqlError && _statement is { Control: null, IsRead: false };
             if (_announcedNames is not null && (isInvalidWrite || !ResultCodes.IsOfSqlite(e)))
             {
                 throw;

@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Data.Core;
 using static SQLitePCL.raw;
 
 namespace DistDb.Sqlite;
@@ -7,16 +8,16 @@ namespace DistDb.Sqlite;
 internal static class ResultCodes
 {
     /// <summary>Creates an error that SQLite would report too.</summary>
-    public static DistDbException SqlError(string message, int code = SQLITE_ERROR) => Create("sql_error", message, code);
+    public static DistDbException SqlError(string message, int code = SQLITE_ERROR) => Create(ErrorCodes.SqlError, message, code);
 
     /// <summary>Creates SQLite's error for a write where only reads are allowed.</summary>
     public static DistDbException ReadOnly() => SqlError("attempt to write a readonly database", SQLITE_READONLY);
 
     /// <summary>Creates the error for something that works only with a file.</summary>
-    public static DistDbException Unsupported(string message) => Create("forbidden", message, SQLITE_ERROR);
+    public static DistDbException Unsupported(string message) => Create(ErrorCodes.Forbidden, message, SQLITE_ERROR);
 
     /// <summary>Whether the same statement could fail in this way with a file.</summary>
-    public static bool IsOfSqlite(DistDbException error) => error.Code is "sql_error" or "constraint";
+    public static bool IsOfSqlite(DistDbException error) => error.Code is ErrorCodes.SqlError or ErrorCodes.Constraint;
 
     /// <summary>
     /// Returns the code for an error. Callers repeat a statement after <c>SQLITE_BUSY</c>, so only a statement that certainly had no
@@ -29,18 +30,18 @@ internal static class ResultCodes
 
             // A later statement of a lost transaction. As with a file, a conflict stays SQLITE_BUSY until the application rolls back.
             { InnerException: DistDbException cause } => (Of(cause) & 0xff) == SQLITE_BUSY ? SQLITE_BUSY_SNAPSHOT : SQLITE_ABORT_ROLLBACK,
-            { Code: "busy" } => SQLITE_BUSY_SNAPSHOT,
+            { Code: ErrorCodes.Busy } => SQLITE_BUSY_SNAPSHOT,
 
             // With a cause, the rows of a query have stopped coming, and a repeated step would return the first ones again.
-            { Code: "timeout", SqliteErrorCode: 0 or SQLITE_BUSY, InnerException: null } => SQLITE_BUSY,
-            { Code: "moving" } => SQLITE_BUSY,
-            { Code: "transaction_lost" or "transaction_timeout" or "no_such_transaction" } => SQLITE_ABORT_ROLLBACK,
-            { Code: "disk_full" } => SQLITE_FULL,
-            { Code: "too_large" } => SQLITE_TOOBIG,
+            { Code: ErrorCodes.Timeout, SqliteErrorCode: 0 or SQLITE_BUSY, InnerException: null } => SQLITE_BUSY,
+            { Code: ErrorCodes.Moving } => SQLITE_BUSY,
+            { Code: ErrorCodes.TransactionLost or ErrorCodes.TransactionTimeout or ErrorCodes.NoSuchTransaction } => SQLITE_ABORT_ROLLBACK,
+            { Code: ErrorCodes.DiskFull } => SQLITE_FULL,
+            { Code: ErrorCodes.TooLarge } => SQLITE_TOOBIG,
             { SqliteErrorCode: not (0 or SQLITE_BUSY or SQLITE_LOCKED) } => error.SqliteExtendedErrorCode,
-            { Code: "unauthorized" or "forbidden" } => SQLITE_AUTH,
-            { Code: "cancelled" } => SQLITE_INTERRUPT,
-            { Code: "bad_request" or "sql_error" } => SQLITE_ERROR,
+            { Code: ErrorCodes.Unauthorized or ErrorCodes.Forbidden } => SQLITE_AUTH,
+            { Code: ErrorCodes.Cancelled } => SQLITE_INTERRUPT,
+            { Code: ErrorCodes.BadRequest or ErrorCodes.SqlError } => SQLITE_ERROR,
             _ => SQLITE_IOERR,
         };
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using DistDb.Data;
+using DistDb.Data.Core;
 using DistDb.Node.Encryption;
 using DistDb.Tools.Client;
 using DistDb.Tools.NodeCommands;
@@ -147,7 +148,7 @@ internal static class BackupTool
                     cancellation
                 ));
         }
-        catch (NodeFailure e) when (e.Code is "not_ready" or "no_quorum" && consistency == "strong")
+        catch (NodeFailure e) when (e.Code is ErrorCodes.NotReady or ErrorCodes.NoQuorum && consistency == "strong")
         {
             throw new ToolException(
                 $"{e.Message} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",

@@ -57,7 +57,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         catch (Exception e)
         {
             await DropDraftAsync(connection, e);
-            if (e is DistDbException { Code: "constraint" or "sql_error" })
+            if (e is DistDbException { Code: ErrorCodes.Constraint or ErrorCodes.SqlError })
             {
                 throw Rejected(e.Message);
             }
@@ -79,7 +79,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         {
             await connection.ExecuteAsync($"{insert}; DROP TABLE {Draft}", cancellation);
         }
-        catch (DistDbException e) when (e.Code is "constraint" or "sql_error")
+        catch (DistDbException e) when (e.Code is ErrorCodes.Constraint or ErrorCodes.SqlError)
         {
             try
             {
@@ -128,7 +128,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
                 await connection.ExecuteAsync(FormattableString.Invariant($"{insert} LIMIT {length}"), cancellation);
                 accepted = length;
             }
-            catch (DistDbException e) when (e.Code is "constraint" or "sql_error")
+            catch (DistDbException e) when (e.Code is ErrorCodes.Constraint or ErrorCodes.SqlError)
             {
                 (accepted, rejected) =
                     e.SqliteExtendedErrorCode == rejection.SqliteExtendedErrorCode ? (accepted, length) : (length, rejected);

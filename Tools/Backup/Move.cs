@@ -108,7 +108,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         {
             return await target.ReadAsync(cancellation);
         }
-        catch (NodeFailure e) when (e.Code == "unauthorized" && to.Token is null)
+        catch (NodeFailure e) when (e.Code == ErrorCodes.Unauthorized && to.Token is null)
         {
             throw new NodeFailure(e.Server, e.Code, "The target requires its own admin token; use --to-token-file or DISTDB_TO_TOKEN.", e);
         }

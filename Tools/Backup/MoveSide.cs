@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
 using DistDb.Tools.Client;
 
@@ -57,7 +58,7 @@ internal sealed class MoveSide : IDisposable
         {
             await StepAsync(new(step, id), cancellation);
         }
-        catch (NodeFailure e) when (e.Code == "conflict")
+        catch (NodeFailure e) when (e.Code == ErrorCodes.Conflict)
         {
             // The move with this id is no longer in the state that the step ends.
         }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using DistDb.Data;
+using DistDb.Data.Core;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
@@ -92,7 +93,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             {
                 await _upload.SendAsync(target ?? name, DatabaseFile.PathIn(_folder.FullName, name), cancellation);
             }
-            catch (NodeFailure e) when (count > 1 && !e.IsRetryable && e.Code != "unauthorized")
+            catch (NodeFailure e) when (count > 1 && !e.IsRetryable && e.Code != ErrorCodes.Unauthorized)
             {
                 await FailAsync(name, e.Message);
             }

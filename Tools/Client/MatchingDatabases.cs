@@ -1,5 +1,6 @@
 using System.CommandLine;
 using DistDb.Data;
+using DistDb.Data.Core;
 using DistDb.Node.Api.Admin;
 using DistDb.Node.Commands;
 
@@ -43,7 +44,7 @@ internal sealed class MatchingDatabases
 
     /// <summary>Whether a failure is not about one database, so that all others would fail too, each after a long wait.</summary>
     public static bool AffectsAll(DistDbException failure) =>
-        failure.Code is DistDbException.Unreachable or "no_quorum" or "not_master" or "unauthorized";
+        failure.Code is DistDbException.Unreachable or ErrorCodes.NoQuorum or ErrorCodes.NotMaster or ErrorCodes.Unauthorized;
 
     /// <summary>Joins the first names, and counts the others.</summary>
     public static string Abbreviate(IReadOnlyCollection<string> names) =>
@@ -87,10 +88,10 @@ internal sealed class MatchingDatabases
     /// <summary>Whether a read has failed because its database was dropped after it was listed.</summary>
     /// <exception cref="NodeFailure">The node did not respond.</exception>
     public async Task<bool> IsDroppedAsync(string database, DistDbException failure, CancellationToken cancellation) =>
-        failure.Code == "no_such_database"
+        failure.Code == ErrorCodes.NoSuchDatabase
         // A token for some databases loses the dropped one, and the node then does not reveal whether it exists.
         || (
-            failure is { Code: "forbidden", Server: { } node }
+            failure is { Code: ErrorCodes.Forbidden, Server: { } node }
             && await _cluster.Client.GetDatabasesAsync(node, database, hasDetails: false, cancellation) is []
         );
 }

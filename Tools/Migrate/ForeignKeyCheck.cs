@@ -30,7 +30,7 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
             _orphanCounts = await CountAsync(cancellation);
             return true;
         }
-        catch (DistDbException e) when (e.Code == "sql_error")
+        catch (DistDbException e) when (e.Code == ErrorCodes.SqlError)
         {
             return false;
         }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using DistDb.Data;
+using DistDb.Data.Core;
 using DistDb.Tools.Backup;
 using DistDb.Tools.Client;
 
@@ -170,7 +171,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             {
                 // Another run may have applied the file, or the database was dropped or restored. Then its new state decides.
                 await ReadAsync(state, cancellation);
-                var mayRepeat = e.Cause?.Code == "transaction_lost" && ++failureCount < AttemptsMax;
+                var mayRepeat = e.Cause?.Code == ErrorCodes.TransactionLost && ++failureCount < AttemptsMax;
                 if (state is { IsDropped: false, IsMismatch: false } && state.AppliedCount == position && !mayRepeat)
                 {
                     Fail(state, e.Message);

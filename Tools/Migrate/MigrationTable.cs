@@ -92,7 +92,8 @@ internal static class MigrationTable
         {
             rows = await QueryAsync(connection, withSchema ? $"{RecordsSql} UNION ALL {SchemaSql}" : RecordsSql, cancellation);
         }
-        catch (DistDbException e) when (e.Code == "sql_error" && e.Message.StartsWith($"no such table: {Name}", StringComparison.Ordinal))
+        catch (DistDbException e)
+            when (e.Code == ErrorCodes.SqlError && e.Message.StartsWith($"no such table: {Name}", StringComparison.Ordinal))
         {
             rows = withSchema ? await QueryAsync(connection, SchemaSql, cancellation) : [];
         }

@@ -107,7 +107,7 @@ internal sealed class MigrationTransaction
         try
         {
             await execution.NextAsync(cancellation);
-            return conditions.Rejection?.Code != "too_large";
+            return conditions.Rejection?.Code != ErrorCodes.TooLarge;
         }
         catch (DistDbException e)
         {

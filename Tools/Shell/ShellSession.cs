@@ -111,7 +111,7 @@ internal sealed class ShellSession : IAsyncDisposable
         {
             var failed = statements[failure.Statement ?? statements.Count - 1];
             var advice =
-                failure.Code == "too_large" && statements.Count > 1 && !new StatementShape(failed.Text).IsRead
+                failure.Code == ErrorCodes.TooLarge && statements.Count > 1 && !new StatementShape(failed.Text).IsRead
                     ? $" To load a large dump, use: distdb import {Database} FILE"
                 : _isInteractive && _connection.Session.Sql.IsLost ? " End it here with ROLLBACK."
                 : _isInteractive && isScript && IsInTransaction ? " The transaction is still open, and other writers may wait for it."

@@ -57,7 +57,7 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
         foreach (var (replica, problem) in reading.Refusals)
         {
             _findings.Add(
-                problem.Code == "no_such_database"
+                problem.Code == ErrorCodes.NoSuchDatabase
                     ? new(FindingKind.Schema, database, null, $"database {database}: missing on {replica.Name}")
                     : new(
                         FindingKind.Undecided,
@@ -195,7 +195,7 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
             if (reading.Refusals.Count > 0)
             {
                 var (replica, problem) = reading.Refusals[0];
-                if (problem.Code == "too_large" && pageRows > 1)
+                if (problem.Code == ErrorCodes.TooLarge && pageRows > 1)
                 {
                     pageRows /= 2;
                     continue;

@@ -133,7 +133,7 @@ internal sealed class ReplicaReader(ClusterClient client, IEnumerable<Replica> a
         {
             return (replica, await QueryAsync(replica, database, query, cancellation), null);
         }
-        catch (DistDbException e) when (e.Code is "sql_error" or "too_large" or "no_such_database")
+        catch (DistDbException e) when (e.Code is ErrorCodes.SqlError or ErrorCodes.TooLarge or ErrorCodes.NoSuchDatabase)
         {
             // These errors are caused by the query; all others mean that the node failed.
             return (replica, null, e);

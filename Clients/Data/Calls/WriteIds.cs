@@ -40,7 +40,7 @@ internal sealed class WriteIds(TimeProvider time)
     /// <param name="failure">Its error; null if it has succeeded.</param>
     public void Release(NumberedId id, DistDbException? failure = null)
     {
-        if (failure is null or { Outcome: DistDbOutcome.NotDone, Code: not ("conflict" or "id_reused") })
+        if (failure is null or { Outcome: DistDbOutcome.NotDone, Code: not (ErrorCodes.Conflict or ErrorCodes.IdReused) })
         {
             _idle.Push((id, time.GetUtcNow()));
         }

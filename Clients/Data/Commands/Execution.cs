@@ -66,7 +66,7 @@ internal sealed class Execution
             {
                 _results = await WriteAsync(Conditions.AddTo(_statements), cancellation).ConfigureAwait(false);
             }
-            catch (DistDbException e) when (e is { Code: "unexpected_rows" or "too_large", Outcome: DistDbOutcome.NotDone })
+            catch (DistDbException e) when (e is { Code: ErrorCodes.UnexpectedRows or ErrorCodes.TooLarge, Outcome: DistDbOutcome.NotDone })
             {
                 Conditions.Rejection = e;
             }
@@ -113,7 +113,7 @@ internal sealed class Execution
                 ? (await RunNextAsync(new[] { query }, cancellation).ConfigureAwait(false))[0].Rows
                 : [];
         }
-        catch (DistDbException e) when (e.Code == "sql_error")
+        catch (DistDbException e) when (e.Code == ErrorCodes.SqlError)
         {
             // A later statement of the command has dropped the table.
             return [];
@@ -209,7 +209,16 @@ internal sealed class Execution
             return [StatementResult.Nothing, .. results, StatementResult.Nothing];
         }
         catch (DistDbException e)
-            when (e is { Outcome: DistDbOutcome.NotDone, Code: "sql_error" or "constraint" or "forbidden" or "too_large" or "bad_request" })
+            when (e
+                    is {
+                        Outcome: DistDbOutcome.NotDone,
+                        Code: ErrorCodes.SqlError
+                            or ErrorCodes.Constraint
+                            or ErrorCodes.Forbidden
+                            or ErrorCodes.TooLarge
+                            or ErrorCodes.BadRequest
+                    }
+            )
         {
             _session.Record(counters);
             return null;
@@ -246,7 +255,7 @@ internal sealed class Execution
                     : SendWithIdAsync(route, call, streams, cancellation);
             return (await answer.ConfigureAwait(false)).Results[0];
         }
-        catch (DistDbException e) when (e.Code == "timeout" && e.SqliteErrorCode == 0 && statement.MayRead && call.MinIndex > 0)
+        catch (DistDbException e) when (e.Code == ErrorCodes.Timeout && e.SqliteErrorCode == 0 && statement.MayRead && call.MinIndex > 0)
         {
             await route.Cluster.CheckIndexAsync(call.Database, cancellation).ConfigureAwait(false);
             throw;

@@ -63,7 +63,7 @@ internal sealed class StatementResult
         }
         catch (OperationCanceledException e) when (!cancellation.IsCancellationRequested)
         {
-            throw BrokenOff("No data arrived within the command's timeout.", "timeout", e);
+            throw BrokenOff("No data arrived within the command's timeout.", ErrorCodes.Timeout, e);
         }
         catch (NodeFailure e)
         {

@@ -247,28 +247,32 @@ internal sealed class Cluster
                 throw Explain(request, TimedOut(server, request, reported), mayBeDone: true);
             }
 
-            if (next is null && failure.IsRetryable && failure.Code is not ("not_master" or "overloaded" or "moving"))
+            if (
+                next is null
+                && failure.IsRetryable
+                && failure.Code is not (ErrorCodes.NotMaster or ErrorCodes.Overloaded or ErrorCodes.Moving)
+            )
             {
                 _leader.Forget(place);
             }
 
             mayBeDone |= failure.MayHaveBeenExecuted;
             // Only a refusal by all nodes in a row shows that a new token is invalid. The node that knows it may have failed for a moment.
-            tokenRefusals = request.HasNewToken && failure.Code is "unauthorized" or "forbidden" ? tokenRefusals + 1 : 0;
+            tokenRefusals = request.HasNewToken && failure.Code is ErrorCodes.Unauthorized or ErrorCodes.Forbidden ? tokenRefusals + 1 : 0;
             var mayBeBehind = tokenRefusals > 0 && tokenRefusals < _servers.Length;
             if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver) && !mayBeBehind)
             {
                 // If another write has the key, no attempt of this one can be executed.
-                throw Explain(request, failure, mayBeDone && failure.Code != "id_reused");
+                throw Explain(request, failure, mayBeDone && failure.Code != ErrorCodes.IdReused);
             }
 
             // Report the most informative failure: a node's error rather than a connection error, and any other error rather than
             // "not_master".
             reported =
                 next is not null && failure.Code == DistDbException.Unreachable ? NodeFailure.WithoutMaster(failure)
-                : reported is null || failure.Code is not (DistDbException.Unreachable or "not_master") ? failure
+                : reported is null || failure.Code is not (DistDbException.Unreachable or ErrorCodes.NotMaster) ? failure
                 : reported;
-            if (failure is { Code: "not_master", Master: { } master } && next is null && master.Scheme == server.Scheme)
+            if (failure is { Code: ErrorCodes.NotMaster, Master: { } master } && next is null && master.Scheme == server.Scheme)
             {
                 next = master;
                 continue;
@@ -346,12 +350,15 @@ internal sealed class Cluster
         var outcome = request.MayWrite && mayBeDone ? DistDbOutcome.Unknown : DistDbOutcome.NotDone;
         var isTransient =
             outcome == DistDbOutcome.NotDone
-            && (failure.IsRetryable || failure.Code is "timeout" or "busy" or "transaction_lost" or "transaction_timeout");
+            && (
+                failure.IsRetryable
+                || failure.Code is ErrorCodes.Timeout or ErrorCodes.Busy or ErrorCodes.TransactionLost or ErrorCodes.TransactionTimeout
+            );
         var (message, inner) = (failure.Message, failure.InnerException);
-        if (outcome == DistDbOutcome.Unknown && failure.Code != "outcome_unknown")
+        if (outcome == DistDbOutcome.Unknown && failure.Code != ErrorCodes.OutcomeUnknown)
         {
             // A refusal says that nothing was done, which is true only for its own attempt.
-            var isRefusal = !failure.MayHaveBeenExecuted && (failure.Status != 0 || failure.Code == "not_master");
+            var isRefusal = !failure.MayHaveBeenExecuted && (failure.Status != 0 || failure.Code == ErrorCodes.NotMaster);
             (message, inner) = isRefusal
                 ? ($"One attempt got no result, and {failure.Server.Authority} answered another with {failure.Code}.", failure)
                 : (message, inner);
@@ -400,7 +407,7 @@ internal sealed class Cluster
             {
                 await AttemptAsync(Fence(call.Database, call.Id), request, streams: false, cancellation).ConfigureAwait(false);
             }
-            catch (DistDbException used) when (used.Code == "id_reused")
+            catch (DistDbException used) when (used.Code == ErrorCodes.IdReused)
             {
                 // That attempt was executed, and the nodes have its result.
                 return await AttemptAsync(call, request, streams, cancellation).ConfigureAwait(false);
@@ -423,7 +430,7 @@ internal sealed class Cluster
         reported
         ?? new(
             server,
-            "timeout",
+            ErrorCodes.Timeout,
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"{server.GetLeftPart(UriPartial.Authority)} did not respond within the command's timeout of "

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using DistDb.Data.Calls;
+using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
@@ -27,7 +28,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     public Uri? Master => Uri.TryCreate(Error?.Master, UriKind.Absolute, out var master) ? master : null;
 
     /// <summary>How long to wait before another attempt. Overload usually lasts for a moment.</summary>
-    public TimeSpan RetryAfter => Code == "overloaded" ? TimeSpan.FromSeconds(1) : TimeSpan.Zero;
+    public TimeSpan RetryAfter => Code == ErrorCodes.Overloaded ? TimeSpan.FromSeconds(1) : TimeSpan.Zero;
 
     /// <inheritdoc cref="CallError.Statement"/>
     public int? Statement => Error?.Statement;
@@ -41,21 +42,21 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     public bool IsRetryable =>
         Code
             is DistDbException.Unreachable
-                or "not_master"
-                or "outcome_unknown"
-                or "no_quorum"
-                or "overloaded"
-                or "not_ready"
-                or "repairing"
-                or "moving";
+                or ErrorCodes.NotMaster
+                or ErrorCodes.OutcomeUnknown
+                or ErrorCodes.NoQuorum
+                or ErrorCodes.Overloaded
+                or ErrorCodes.NotReady
+                or ErrorCodes.Repairing
+                or ErrorCodes.Moving;
 
     /// <summary>
     /// Whether the leader has refused a write because of the data or the schema, so that it may accept the same one later.
     /// </summary>
-    public bool DependsOnData => Code is "constraint" or "sql_error" or "unexpected_rows";
+    public bool DependsOnData => Code is ErrorCodes.Constraint or ErrorCodes.SqlError or ErrorCodes.UnexpectedRows;
 
     /// <summary>Whether the request has timed out while it waited, not in a statement (<c>SQLITE_INTERRUPT</c>).</summary>
-    public bool IsWaitOver => Code == "timeout" && Error?.SqliteCode != 9 && TransactionState != "open";
+    public bool IsWaitOver => Code == ErrorCodes.Timeout && Error?.SqliteCode != 9 && TransactionState != "open";
 
     public static NodeFailure Unreachable(Uri server, string reason, bool mayBeDone, Exception? inner = null) =>
         new(
@@ -73,7 +74,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
     public static NodeFailure WithoutMaster(NodeFailure unreachable) =>
         new(
             unreachable.Server,
-            "not_master",
+            ErrorCodes.NotMaster,
             $"Only the master may change the schema, and {unreachable.Message} Wait until it is available, or make another node the master "
                 + "with 'distdb promote <id>'. Behind a proxy or tunnel, run 'distdb settings --schema-changes forward'.",
             unreachable
@@ -84,7 +85,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
         new(server, error.Code, error.Detail)
         {
             // After an internal error, it is unknown what had been executed.
-            MayHaveBeenExecuted = error.Code is "outcome_unknown" or "internal",
+            MayHaveBeenExecuted = error.Code is ErrorCodes.OutcomeUnknown or ErrorCodes.Internal,
             Status = error.Status,
             Error = error,
         };
@@ -100,10 +101,13 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
         try
         {
             using var json = JsonDocument.Parse(body);
-            if (json.RootElement.ValueKind == JsonValueKind.Object && Text(json.RootElement, "code") is { } code and not "not_found")
+            if (
+                json.RootElement.ValueKind == JsonValueKind.Object
+                && Text(json.RootElement, "code") is { } code and not ErrorCodes.NotFound
+            )
             {
                 // For the caller, a node at whose address another cluster responds is like one that is down.
-                return code == "wrong_cluster"
+                return code == ErrorCodes.WrongCluster
                     ? Unreachable(server, "from this machine, that address leads to another cluster", mayBeDone: false)
                     : Of(server, new(code, status, Text(json.RootElement, "detail") ?? code) { Master = Text(json.RootElement, "master") });
             }

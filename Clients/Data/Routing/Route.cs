@@ -62,7 +62,9 @@ internal sealed class Route(Cluster home, string database, bool follows)
             return await FollowAsync(forwarding, call, timeout, streams, waitsForTurn, cancellation).ConfigureAwait(false);
         }
         catch (DistDbException e)
-            when (e.Code is "unauthorized" or "no_such_database" or DistDbException.Unreachable && forwarding.Find(database) != home)
+            when (e.Code is ErrorCodes.Unauthorized or ErrorCodes.NoSuchDatabase or DistDbException.Unreachable
+                && forwarding.Find(database) != home
+            )
         {
             // The database may have moved back while it was not used, and this cluster may have forgotten it, or be gone.
             await SearchAsync(forwarding, cancellation).ConfigureAwait(false);

@@ -38,7 +38,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     public bool IsLost => _loss is not null;
 
     /// <summary>Whether a statement has ended it on purpose, with <c>OR ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>.</summary>
-    public bool HasRolledItselfBack => _loss is { Code: "constraint" };
+    public bool HasRolledItselfBack => _loss is { Code: ErrorCodes.Constraint };
 
     /// <summary>Executes as many statements as can be sent together, at least one, up to the first that fails.</summary>
     /// <returns>The result of each executed statement.</returns>
@@ -101,9 +101,9 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             session.ConflictCount = 0;
             _keepAlive?.Dispose();
         }
-        catch (DistDbException e) when (e.Code != "constraint")
+        catch (DistDbException e) when (e.Code != ErrorCodes.Constraint)
         {
-            session.ConflictCount += e.Code == "busy" ? 1 : 0;
+            session.ConflictCount += e.Code == ErrorCodes.Busy ? 1 : 0;
             Lose(e);
             throw;
         }
@@ -137,7 +137,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         catch (DistDbException e)
         {
             session.Record(e.Counters);
-            session.ConflictCount += e.Code == "busy" ? 1 : 0;
+            session.ConflictCount += e.Code == ErrorCodes.Busy ? 1 : 0;
             throw;
         }
         finally
@@ -176,10 +176,10 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 return await SendToMasterAsync(e, step, limit.Token).ConfigureAwait(false);
             }
         }
-        catch (NodeFailure e) when (e.Code is not (DistDbException.Unreachable or "moving" or "moved"))
+        catch (NodeFailure e) when (e.Code is not (DistDbException.Unreachable or ErrorCodes.Moving or ErrorCodes.Moved))
         {
             var failure = Cluster.Explain(new(timeout), e, mayBeDone: false);
-            if (e.TransactionState is not (null or "open") || e.Code is "no_such_transaction" or "internal")
+            if (e.TransactionState is not (null or "open") || e.Code is ErrorCodes.NoSuchTransaction or ErrorCodes.Internal)
             {
                 Lose(failure);
             }
@@ -190,13 +190,14 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         {
             // The node may have executed the statements. Do not retry; without a commit they have no effect.
             var why =
-                e is NodeFailure { Code: "moving" or "moved" } ? $"The database \"{route.Database}\" is being moved to another cluster."
+                e is NodeFailure { Code: ErrorCodes.Moving or ErrorCodes.Moved }
+                    ? $"The database \"{route.Database}\" is being moved to another cluster."
                 : e is NodeFailure ? e.Message
                 : cancellation.IsCancellationRequested ? "A command was cancelled."
                 : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
             _loss = new(
                 $"{why} The transaction was rolled back; run it again from the beginning.",
-                "transaction_lost",
+                ErrorCodes.TransactionLost,
                 isTransient: true,
                 DistDbOutcome.NotDone,
                 e
@@ -233,7 +234,8 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     }
 
     /// <summary>Whether a request was rejected without any effect, because only the master accepts its first statement.</summary>
-    private static bool NeedsMaster(NodeFailure failure) => failure is { Code: "not_master", Statement: 0, TransactionState: "open" };
+    private static bool NeedsMaster(NodeFailure failure) =>
+        failure is { Code: ErrorCodes.NotMaster, Statement: 0, TransactionState: "open" };
 
     /// <summary>Begins the transaction with its first statements. If they change the schema, it begins at the master.</summary>
     private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
@@ -271,7 +273,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             Opened(e.Server!, id);
             throw;
         }
-        catch (DistDbException e) when (e is { Code: "too_large" or "bad_request", Statement: null })
+        catch (DistDbException e) when (e is { Code: ErrorCodes.TooLarge or ErrorCodes.BadRequest, Statement: null })
         {
             // The request was rejected as a whole, so the next command can begin the transaction.
             throw;
@@ -282,13 +284,13 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 e as DistDbException
                 ?? new(
                     "The first command was cancelled. The transaction was rolled back; run it again from the beginning.",
-                    "transaction_lost",
+                    ErrorCodes.TransactionLost,
                     isTransient: true,
                     DistDbOutcome.NotDone,
                     e
                 );
             await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
-            if (_loss.Code == "timeout" && minIndex > 0)
+            if (_loss.Code == ErrorCodes.Timeout && minIndex > 0)
             {
                 await route.Cluster.CheckIndexAsync(route.Database, cancellation).ConfigureAwait(false);
             }

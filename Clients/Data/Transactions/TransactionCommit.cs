@@ -58,7 +58,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
         {
             throw new DistDbException(
                 $"{Describe(failure)} The outcome is unknown: the transaction was committed or rolled back. Check before you run it again.",
-                "outcome_unknown",
+                ErrorCodes.OutcomeUnknown,
                 isTransient: false,
                 DistDbOutcome.Unknown,
                 e
@@ -95,7 +95,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
                     _committedCounters = (await route.Cluster.TryAsync(server, commit, limit.Token).ConfigureAwait(false)).Counters;
                     return null;
                 }
-                catch (NodeFailure e) when (mayBeDone || e.Code == "no_such_transaction")
+                catch (NodeFailure e) when (mayBeDone || e.Code == ErrorCodes.NoSuchTransaction)
                 {
                     // A restarted node has also forgotten the transactions that it committed.
                     return e;
@@ -105,13 +105,16 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
                     // Try once more, because only the connection may have failed.
                     mayBeDone = true;
                 }
-                catch (NodeFailure e) when (e.Code is DistDbException.Unreachable or "moving" or "moved")
+                catch (NodeFailure e) when (e.Code is DistDbException.Unreachable or ErrorCodes.Moving or ErrorCodes.Moved)
                 {
                     throw Lost(e);
                 }
                 catch (NodeFailure e)
                 {
-                    if (e.TransactionState == "rolled_back" || !(e.IsRetryable || e is { TransactionState: "open", Code: "timeout" }))
+                    if (
+                        e.TransactionState == "rolled_back"
+                        || !(e.IsRetryable || e is { TransactionState: "open", Code: ErrorCodes.Timeout })
+                    )
                     {
                         throw Cluster.Explain(new(timeout), e, mayBeDone: false);
                     }
@@ -135,7 +138,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
             await route.SendAsync(write, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
             return false;
         }
-        catch (DistDbException e) when (e.Code == "id_reused")
+        catch (DistDbException e) when (e.Code == ErrorCodes.IdReused)
         {
             // Later reads must see the transaction. The index of a strong read is at least that of the commit.
             await route.CatchUpAsync(timeout, cancellation).ConfigureAwait(false);
@@ -145,13 +148,14 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
 
     private string Describe(Exception failure) =>
         failure is NodeFailure { Code: DistDbException.Unreachable } ? failure.Message
-        : failure is NodeFailure { Code: "moving" or "moved" } ? $"The database \"{route.Database}\" is being moved to another cluster."
+        : failure is NodeFailure { Code: ErrorCodes.Moving or ErrorCodes.Moved }
+            ? $"The database \"{route.Database}\" is being moved to another cluster."
         : $"{server.GetLeftPart(UriPartial.Authority)} did not confirm the commit.";
 
     private DistDbException Lost(Exception failure) =>
         new(
             $"{Describe(failure)} The transaction was rolled back; run it again from the beginning.",
-            "transaction_lost",
+            ErrorCodes.TransactionLost,
             isTransient: true,
             DistDbOutcome.NotDone,
             failure

@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Data.Core;
 using Microsoft.EntityFrameworkCore.Storage;
 
 namespace DistDb.EntityFrameworkCore.Storage;
@@ -49,7 +50,7 @@ internal sealed class DistDbDatabaseCreator(
             await ExecuteAsync("SELECT 1", cancellationToken).ConfigureAwait(false);
             return true;
         }
-        catch (DistDbException e) when (e.Code == "no_such_database")
+        catch (DistDbException e) when (e.Code == ErrorCodes.NoSuchDatabase)
         {
             return false;
         }

@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Data.Core;
 using Microsoft.EntityFrameworkCore.ChangeTracking.Internal;
 using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
@@ -67,7 +68,8 @@ internal sealed class DistDbExecutionStrategy(ExecutionStrategyDependencies depe
 
     /// <summary>After a conflict, the leader queues the statement, so a pause would not help.</summary>
     protected override TimeSpan? GetNextDelay(Exception lastException) =>
-        base.GetNextDelay(lastException) is { } delay && lastException.GetBaseException() is not DistDbException { Code: "busy" } ? delay
+        base.GetNextDelay(lastException) is { } delay && lastException.GetBaseException() is not DistDbException { Code: ErrorCodes.Busy }
+            ? delay
         : ExceptionsEncountered.Count <= MaxRetryCount ? TimeSpan.Zero
         : null;
 

@@ -47,7 +47,7 @@ internal sealed class SingleRequestBatch(
     public DbUpdateException ExplainRejection()
     {
         var error = _conditions.Rejection!;
-        return error.Code == "unexpected_rows" && OwnerOf(error) is { } command
+        return error.Code == ErrorCodes.UnexpectedRows && OwnerOf(error) is { } command
             ? new DbUpdateConcurrencyException(
                 RelationalStrings.UpdateConcurrencyException(expectedRows: 1, actualRows: 0),
                 error,
@@ -129,7 +129,7 @@ internal sealed class SingleRequestBatch(
 
     /// <summary>With SQLite, a deferred foreign key fails the commit, whose exception EF does not wrap.</summary>
     protected override Exception? Refine(DistDbException error) =>
-        IsChecked && error is { Code: "constraint", Statement: null } ? error : base.Refine(error);
+        IsChecked && error is { Code: ErrorCodes.Constraint, Statement: null } ? error : base.Refine(error);
 
     private static DbUpdateException SavedButUnreadable(DbUpdateException error) =>
         new(

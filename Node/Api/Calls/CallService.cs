@@ -313,7 +313,7 @@ internal sealed partial class CallService(
     private CallError InternalError(Exception e)
     {
         LogInternalError(e);
-        return new("internal", StatusCodes.Status500InternalServerError, Problem.InternalDetail);
+        return new(ErrorCodes.Internal, StatusCodes.Status500InternalServerError, Problem.InternalDetail);
     }
 
     [LoggerMessage(EventId = 520, Level = LogLevel.Error, Message = "A call of the .NET provider has failed with an internal error.")]

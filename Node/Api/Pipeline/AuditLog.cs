@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 
@@ -85,7 +86,8 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
 
     /// <summary>Two errors have the status 403 although the token is fine. Clients often get the first, and then ask the master.</summary>
     private static bool IsRejection(int status, string? code) =>
-        status is StatusCodes.Status401Unauthorized or StatusCodes.Status403Forbidden && code is not ("not_master" or "privileged_flag");
+        status is StatusCodes.Status401Unauthorized or StatusCodes.Status403Forbidden
+        && code is not (ErrorCodes.NotMaster or ErrorCodes.PrivilegedFlag);
 
     private static bool IsAudited(RouteEndpoint route, HttpRequest request) =>
         route.Metadata.GetMetadata<Audited>() is not null

@@ -15,42 +15,46 @@ internal static class Problem
     public static (string Code, int Status, string Title) Of(FailureCode code) =>
         code switch
         {
-            FailureCode.BadRequest => ("bad_request", StatusCodes.Status400BadRequest, "Invalid request"),
-            FailureCode.SqlError => ("sql_error", StatusCodes.Status400BadRequest, "SQLite rejected the statement"),
-            FailureCode.Constraint => ("constraint", StatusCodes.Status409Conflict, "A constraint was violated"),
-            FailureCode.UnexpectedRows => ("unexpected_rows", StatusCodes.Status409Conflict, "Unexpected number of rows"),
+            FailureCode.BadRequest => (ErrorCodes.BadRequest, StatusCodes.Status400BadRequest, "Invalid request"),
+            FailureCode.SqlError => (ErrorCodes.SqlError, StatusCodes.Status400BadRequest, "SQLite rejected the statement"),
+            FailureCode.Constraint => (ErrorCodes.Constraint, StatusCodes.Status409Conflict, "A constraint was violated"),
+            FailureCode.UnexpectedRows => (ErrorCodes.UnexpectedRows, StatusCodes.Status409Conflict, "Unexpected number of rows"),
             FailureCode.SchemaChanged => ("schema_changed", StatusCodes.Status409Conflict, "Schema changed"),
             FailureCode.UnexpectedKeys => ("unexpected_keys", StatusCodes.Status409Conflict, "Unexpected keys"),
-            FailureCode.Forbidden => ("forbidden", StatusCodes.Status403Forbidden, "Not allowed"),
-            FailureCode.NotMaster => ("not_master", StatusCodes.Status403Forbidden, "Schema changes must go to the master"),
-            FailureCode.PrivilegedFlag => ("privileged_flag", StatusCodes.Status403Forbidden, "This option is reserved for cluster nodes"),
-            FailureCode.NoSuchDatabase => ("no_such_database", StatusCodes.Status404NotFound, "Database not found"),
-            FailureCode.TooLarge => ("too_large", StatusCodes.Status413PayloadTooLarge, "Too large"),
-            FailureCode.DiskFull => ("disk_full", StatusCodes.Status507InsufficientStorage, "Not enough disk space"),
-            FailureCode.Timeout => ("timeout", StatusCodes.Status408RequestTimeout, "Time limit exceeded"),
-            FailureCode.Overloaded => ("overloaded", StatusCodes.Status503ServiceUnavailable, "Overloaded"),
-            FailureCode.NoQuorum => ("no_quorum", StatusCodes.Status503ServiceUnavailable, "No majority available"),
-            FailureCode.OutcomeUnknown => ("outcome_unknown", StatusCodes.Status504GatewayTimeout, "Outcome unknown"),
-            FailureCode.IdReused => ("id_reused", StatusCodes.Status409Conflict, "The id was used for another write"),
-            FailureCode.Conflict => ("conflict", StatusCodes.Status409Conflict, "Conflict with the current state"),
+            FailureCode.Forbidden => (ErrorCodes.Forbidden, StatusCodes.Status403Forbidden, "Not allowed"),
+            FailureCode.NotMaster => (ErrorCodes.NotMaster, StatusCodes.Status403Forbidden, "Schema changes must go to the master"),
+            FailureCode.PrivilegedFlag => (
+                ErrorCodes.PrivilegedFlag,
+                StatusCodes.Status403Forbidden,
+                "This option is reserved for cluster nodes"
+            ),
+            FailureCode.NoSuchDatabase => (ErrorCodes.NoSuchDatabase, StatusCodes.Status404NotFound, "Database not found"),
+            FailureCode.TooLarge => (ErrorCodes.TooLarge, StatusCodes.Status413PayloadTooLarge, "Too large"),
+            FailureCode.DiskFull => (ErrorCodes.DiskFull, StatusCodes.Status507InsufficientStorage, "Not enough disk space"),
+            FailureCode.Timeout => (ErrorCodes.Timeout, StatusCodes.Status408RequestTimeout, "Time limit exceeded"),
+            FailureCode.Overloaded => (ErrorCodes.Overloaded, StatusCodes.Status503ServiceUnavailable, "Overloaded"),
+            FailureCode.NoQuorum => (ErrorCodes.NoQuorum, StatusCodes.Status503ServiceUnavailable, "No majority available"),
+            FailureCode.OutcomeUnknown => (ErrorCodes.OutcomeUnknown, StatusCodes.Status504GatewayTimeout, "Outcome unknown"),
+            FailureCode.IdReused => (ErrorCodes.IdReused, StatusCodes.Status409Conflict, "The id was used for another write"),
+            FailureCode.Conflict => (ErrorCodes.Conflict, StatusCodes.Status409Conflict, "Conflict with the current state"),
             FailureCode.NoSuchNode => ("no_such_node", StatusCodes.Status404NotFound, "Node not found"),
-            FailureCode.Repairing => ("repairing", StatusCodes.Status503ServiceUnavailable, "This node is being repaired"),
-            FailureCode.Unauthorized => ("unauthorized", StatusCodes.Status401Unauthorized, "A token is required"),
+            FailureCode.Repairing => (ErrorCodes.Repairing, StatusCodes.Status503ServiceUnavailable, "This node is being repaired"),
+            FailureCode.Unauthorized => (ErrorCodes.Unauthorized, StatusCodes.Status401Unauthorized, "A token is required"),
             FailureCode.NoSuchQuery => ("no_such_query", StatusCodes.Status404NotFound, "Saved query not found"),
             FailureCode.NoSuchToken => ("no_such_token", StatusCodes.Status404NotFound, "Token not found"),
-            FailureCode.NotReady => ("not_ready", StatusCodes.Status503ServiceUnavailable, "This node is not ready yet"),
-            FailureCode.TransactionLost => ("transaction_lost", StatusCodes.Status410Gone, "The transaction was lost"),
-            FailureCode.TransactionTimeout => ("transaction_timeout", StatusCodes.Status410Gone, "The transaction timed out"),
-            FailureCode.Busy => ("busy", StatusCodes.Status409Conflict, "Conflicting write"),
-            FailureCode.NoSuchTransaction => ("no_such_transaction", StatusCodes.Status404NotFound, "Transaction not found"),
+            FailureCode.NotReady => (ErrorCodes.NotReady, StatusCodes.Status503ServiceUnavailable, "This node is not ready yet"),
+            FailureCode.TransactionLost => (ErrorCodes.TransactionLost, StatusCodes.Status410Gone, "The transaction was lost"),
+            FailureCode.TransactionTimeout => (ErrorCodes.TransactionTimeout, StatusCodes.Status410Gone, "The transaction timed out"),
+            FailureCode.Busy => (ErrorCodes.Busy, StatusCodes.Status409Conflict, "Conflicting write"),
+            FailureCode.NoSuchTransaction => (ErrorCodes.NoSuchTransaction, StatusCodes.Status404NotFound, "Transaction not found"),
             FailureCode.ChangesGone => ("changes_gone", StatusCodes.Status410Gone, "The changes are no longer available"),
-            FailureCode.Cancelled => ("cancelled", StatusCodes.Status409Conflict, "Cancelled"),
+            FailureCode.Cancelled => (ErrorCodes.Cancelled, StatusCodes.Status409Conflict, "Cancelled"),
             FailureCode.NoSuchActivity => ("no_such_activity", StatusCodes.Status404NotFound, "Activity not found"),
             FailureCode.NoSuchWrite => ("no_such_write", StatusCodes.Status404NotFound, "Write not found"),
-            FailureCode.Moving => ("moving", StatusCodes.Status503ServiceUnavailable, "The database is being moved"),
-            FailureCode.Moved => ("moved", StatusCodes.Status421MisdirectedRequest, "The database has moved to another cluster"),
-            FailureCode.WrongCluster => ("wrong_cluster", StatusCodes.Status421MisdirectedRequest, "This is another cluster"),
-            FailureCode.Internal => ("internal", StatusCodes.Status500InternalServerError, "Internal error"),
+            FailureCode.Moving => (ErrorCodes.Moving, StatusCodes.Status503ServiceUnavailable, "The database is being moved"),
+            FailureCode.Moved => (ErrorCodes.Moved, StatusCodes.Status421MisdirectedRequest, "The database has moved to another cluster"),
+            FailureCode.WrongCluster => (ErrorCodes.WrongCluster, StatusCodes.Status421MisdirectedRequest, "This is another cluster"),
+            FailureCode.Internal => (ErrorCodes.Internal, StatusCodes.Status500InternalServerError, "Internal error"),
             _ => throw new UnreachableException(code.ToString()),
         };
 
@@ -138,7 +142,7 @@ internal static class Problem
         var (code, detail) = problem.Status switch
         {
             StatusCodes.Status404NotFound => (
-                "not_found",
+                ErrorCodes.NotFound,
                 "Unknown address. See POST /query, GET /status and GET /cluster; GET /openapi/v1.json lists all endpoints."
             ),
             StatusCodes.Status405MethodNotAllowed => (
@@ -146,8 +150,8 @@ internal static class Problem
                 "This address does not support the HTTP method. See POST /query, GET /status and GET /cluster; "
                     + "GET /openapi/v1.json lists all endpoints."
             ),
-            >= 500 => ("internal", InternalDetail),
-            _ => ("bad_request", "The web server rejected the request."),
+            >= 500 => (ErrorCodes.Internal, InternalDetail),
+            _ => (ErrorCodes.BadRequest, "The web server rejected the request."),
         };
         problem.Type = TypeOf(code);
         problem.Detail = detail;
