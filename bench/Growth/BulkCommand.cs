@@ -1,6 +1,6 @@
-using DistDb.Data;
 using System.CommandLine;
 using DistDb.Bench.Compare;
+using DistDb.Data;
 using DistDb.Tools;
 using DistDb.Tools.Client;
 using Microsoft.Data.Sqlite;
@@ -105,8 +105,7 @@ internal static class BulkCommand
         {
             await peer.ExecuteAsync(NodeRequest.All(statements) with { Timeout = _limit }, cancellation).ConfigureAwait(false);
         }
-        catch (NodeFailure e) when (e.UnreachableReason is null)
-            when (e.Statement is { } position && statements[position].Contains(Overflow, StringComparison.Ordinal))
+        catch (NodeFailure e) when (e.Statement is { } position && statements[position].Contains(Overflow, StringComparison.Ordinal))
         {
             // The case measures the rollback.
         }
