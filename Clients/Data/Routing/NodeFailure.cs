@@ -109,7 +109,14 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
                 // For the caller, a node at whose address another cluster responds is like one that is down.
                 return code == ErrorCodes.WrongCluster
                     ? Unreachable(server, "from this machine, that address leads to another cluster", mayBeDone: false)
-                    : Of(server, new(code, status, Text(json.RootElement, "detail") ?? code) { Master = Text(json.RootElement, "master") });
+                    : Of(
+                        server,
+                        new(code, status, Text(json.RootElement, "detail") ?? code)
+                        {
+                            Master = Text(json.RootElement, "master"),
+                            Statement = Number(json.RootElement, "statement"),
+                        }
+                    );
             }
         }
         catch (JsonException)
@@ -136,4 +143,7 @@ internal sealed class NodeFailure(Uri server, string code, string message, Excep
 
     private static string? Text(JsonElement json, string name) =>
         json.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() : null;
+
+    private static int? Number(JsonElement json, string name) =>
+        json.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.Number && value.TryGetInt32(out var n) ? n : null;
 }

@@ -22,7 +22,7 @@ public sealed class ConnectionStringTests
 
     [Theory]
     [InlineData("Sever=http://a", "*\"Sever\" is unknown*Servers*")]
-    [InlineData("Servers=a:8080", "*\"a:8080\"*http://127.0.0.1:8080*")]
+    [InlineData("Servers=a:8080", "*'a:8080'*http://127.0.0.1:8080*")]
     [InlineData("Servers=http://a:8080,https://b:8080", "*http and https*")]
     [InlineData("Servers=http://a:8080/path", "*http://a:8080/path*")]
     [InlineData("Servers=,", "*is empty*")]
