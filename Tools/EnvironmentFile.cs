@@ -44,11 +44,13 @@ internal static class EnvironmentFile
 
     /// <summary>
     /// Whether the environment has a setting. A secret has two variables, such as DISTDB_TOKEN and DISTDB_TOKEN_FILE, and either counts.
-    /// Otherwise a user who tries a token for reading in the folder of <c>distdb init</c> would act as its admin.
+    /// Otherwise a user who tries a token for reading in the folder of <c>distdb init</c> would act as its admin. So it is with addresses.
     /// </summary>
     private static bool IsOverridden(string name)
     {
         var twin = name.EndsWith(FileSuffix, StringComparison.Ordinal) ? name[..^FileSuffix.Length] : name + FileSuffix;
-        return Environment.GetEnvironmentVariable(name) is not null || Environment.GetEnvironmentVariable(twin) is { Length: > 0 };
+        string[] rivals = name == "DISTDB_URL" ? ["DISTDB_HOST", "DISTDB_BASE_PORT"] : [twin];
+        return Environment.GetEnvironmentVariable(name) is not null
+            || rivals.Any(rival => Environment.GetEnvironmentVariable(rival) is { Length: > 0 });
     }
 }

@@ -68,7 +68,7 @@ internal class Unix : HostSystem
     public override bool IsControlledByOthers(string path)
     {
         var target = File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName ?? path;
-        return IsForeign(OwnerOf(path)) || IsForeign(OwnerOf(target)) || File.GetUnixFileMode(target).HasFlag(UnixFileMode.OtherWrite);
+        return IsForeign(OwnerOf(path)) || IsForeign(OwnerOf(target)) || new FileInfo(target).UnixFileMode.HasFlag(UnixFileMode.OtherWrite);
 
         static bool IsForeign(uint owner) =>
             owner != 0 && owner != LibC.GetEffectiveUser() && $"{owner}" != Environment.GetEnvironmentVariable("SUDO_UID");

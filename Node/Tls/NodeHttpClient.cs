@@ -39,6 +39,7 @@ internal sealed class NodeHttpClient(TlsStore tls) : IDisposable
                 UseCookies = false,
                 AllowAutoRedirect = false,
                 ConnectTimeout = TimeSpan.FromSeconds(3),
+                Expect100ContinueTimeout = Data.ClientHandler.RefusalTimeout,
                 ActivityHeadersPropagator = null,
                 SslOptions = trust.CreateClientOptions(),
             }

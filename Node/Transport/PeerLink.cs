@@ -4,7 +4,6 @@ using System.Security.Authentication;
 using System.Threading.Channels;
 using DistDb.Data.Core;
 using DistDb.Node.Raft;
-using DistDb.Node.Tls;
 
 namespace DistDb.Node.Transport;
 

@@ -192,7 +192,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             using var target = await OpenTargetAsync(settings, cancellation);
             return await ReadTargetAsync(target, cancellation) is { Exists: true } or { State: MoveAnswer.Moved };
         }
-        catch (NodeFailure e) when (e.UnreachableReason is not null)
+        catch (NodeFailure e) when (e.Code == DistDbException.Unreachable)
         {
             await notes.WriteLineAsync(e.Message);
             return false;

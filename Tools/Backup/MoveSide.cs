@@ -83,14 +83,16 @@ internal sealed class MoveSide : IDisposable
     /// <summary>Loads the copy at the target's master. Never repeat it: a delayed request could outlive its move.</summary>
     /// <param name="onProgress">Called with the number of bytes sent.</param>
     public Task<ArrivalAnswer> UploadAsync(Stream file, Action<long> onProgress, CancellationToken cancellation) =>
-        _cluster.SendToMasterAsync(node =>
-            _transfers.SendAsync<ArrivalAnswer>(
-                node,
-                HttpMethod.Put,
-                $"{Path}/copy?forward=true",
-                new UploadContent(file, onProgress),
-                cancellation
-            )
+        _cluster.SendToMasterAsync(
+            node =>
+                _transfers.SendAsync<ArrivalAnswer>(
+                    node,
+                    HttpMethod.Put,
+                    $"{Path}/copy?forward=true",
+                    new UploadContent(file, onProgress),
+                    cancellation
+                ),
+            cancellation
         );
 
     public void Dispose()

@@ -73,6 +73,16 @@ internal sealed class ClusterClient : IDisposable
         }
     }
 
+    /// <summary>Finds out the cluster's id while the given node responds; see <see cref="NodeHttp.FindClusterIdAsync"/>.</summary>
+    public async Task IdentifyAsync(CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(_timeout);
+
+        // Without the id, requests to learned addresses try again, and report the failure.
+        await ((Task)_http.FindClusterIdAsync(limit.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     /// <summary>Gets a JSON document.</summary>
     public Task<T> GetAsync<T>(Uri node, string path, CancellationToken cancellation) =>
         SendAsync<T>(node, HttpMethod.Get, path, body: null, cancellation);

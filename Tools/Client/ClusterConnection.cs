@@ -30,6 +30,9 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>All known nodes, from the command line and the member list, including the current one.</summary>
     public IReadOnlyList<Uri> Nodes => _nodes;
 
+    /// <summary>Has the user's timeout, even if <see cref="Client"/> waits longer for a transfer.</summary>
+    private ClusterClient QuickClient => Client.WithTimeout(_settings.Timeout);
+
     private Uri[] NodesFromCurrent => [.. Nodes.Prepend(Current).DistinctBy(node => node.Authority)];
 
     /// <summary>Called when the current node changes.</summary>
@@ -68,7 +71,8 @@ internal sealed class ClusterConnection : IDisposable
         IEnumerable<Uri> members = [];
         try
         {
-            var answer = await Client.GetMembersAsync(Current, cancellation);
+            var answer = await QuickClient.GetMembersAsync(Current, cancellation);
+            await QuickClient.IdentifyAsync(cancellation);
             members = answer.Members.Select(member => new Uri(member.Address));
         }
         catch (NodeFailure)
@@ -164,8 +168,8 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>Sends a request that only the master executes, and at most once: a repeated restore would overwrite newer writes.</summary>
     /// <param name="send">Sends it with <c>forward=true</c>, because the current address may lead to another node each time.</param>
     /// <exception cref="NodeFailure">The request failed, or its outcome is unknown.</exception>
-    /// <exception cref="ToolException">The master's address is needed, but not safe (<see cref="AddressOf"/>).</exception>
-    public async Task<T> SendToMasterAsync<T>(Func<Uri, Task<T>> send)
+    /// <exception cref="ToolException">The master's address is needed, but does not respond, or is not safe (<see cref="AddressOf"/>).</exception>
+    public async Task<T> SendToMasterAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation)
     {
         try
         {
@@ -174,7 +178,17 @@ internal sealed class ClusterConnection : IDisposable
         catch (NodeFailure e) when (e.Master is { } master)
         {
             // That node has done nothing. It cannot reach the master, or has version 0.4, which does not forward.
-            return await send(AddressOf(master.OriginalString));
+            var address = AddressOf(master.OriginalString);
+            try
+            {
+                await QuickClient.SendAsync(address, HttpMethod.Get, "/health/live", cancellation);
+            }
+            catch (NodeFailure silence)
+            {
+                throw new ToolException($"{silence.Message} {e.Message}", ExitCode.Unreachable);
+            }
+
+            return await send(address);
         }
     }
 
@@ -186,7 +200,7 @@ internal sealed class ClusterConnection : IDisposable
     public async Task<Uri> ReachAsync(int id, string reported, CancellationToken cancellation)
     {
         var address = AddressOf(reported);
-        return (await Client.GetStatusAsync(address, cancellation)).Id is var found && found == id
+        return (await QuickClient.GetStatusAsync(address, cancellation)).Id is var found && found == id
             ? address
             : throw NodeFailure.Unreachable(address, $"from this machine, it leads to node {found} instead of {id}", mayBeDone: false);
     }

@@ -5,6 +5,7 @@ using Spectre.Console.Rendering;
 namespace DistDb.Tools.Shell;
 
 /// <summary>The terminal functions that the editor needs.</summary>
+/// <remarks>PrettyPrompt 6.0 cannot replace it: its history keeps lines that begin with a space, and so secrets.</remarks>
 /// <param name="ReadKey">Waits for a key without echoing it.</param>
 /// <param name="HasKey">Whether more keys are waiting, for example from pasted text.</param>
 /// <param name="Output">The screen; must support the common escape sequences.</param>
@@ -32,6 +33,7 @@ internal enum EditorOutcome
 /// A multi-line editor with history and completion. No maintained library supports multiple lines and leaves Ctrl-C to the shell, so this
 /// implements the common readline keys.
 /// </summary>
+/// <remarks>PrettyPrompt 6.0 cannot replace it: its history keeps lines that begin with a space, and so secrets.</remarks>
 /// <param name="history">Previous entries, oldest first.</param>
 /// <param name="isComplete">Whether Enter submits the text instead of starting a new line.</param>
 /// <param name="complete">Returns the completions at the cursor, and where the completed word starts in the text before it.</param>

@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json;
 using DistDb.Data.Core;
 
 namespace DistDb.Data.Calls;
@@ -19,7 +20,8 @@ namespace DistDb.Data.Calls;
 /// <param name="http">Sends the requests, without a timeout of its own.</param>
 /// <param name="token">The bearer token, or null.</param>
 /// <param name="given">The addresses that the user has chosen. A new cluster may replace the one there.</param>
-internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri> given)
+/// <param name="clusterId">The cluster's id, if it is known without them.</param>
+internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri> given, string? clusterId = null)
 {
     /// <summary>In a response, the id of the node's cluster. In a request, the id of the only cluster that may execute it.</summary>
     public const string ClusterHeader = "X-DistDb-Cluster";
@@ -28,8 +30,9 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
 
     private readonly AuthenticationHeaderValue? _authorization = token is null ? null : new("Bearer", token);
 
-    // The last id from a given address. Null if there is none: nodes of version 0.4 neither send nor check it.
-    private volatile string? _clusterId;
+    // The last id from a given address, and the last of them that has responded.
+    private volatile string? _clusterId = clusterId;
+    private volatile Uri? _responder;
 
     /// <summary>The cluster that a response comes from; null if it names none.</summary>
     public static string? ClusterIdOf(HttpResponseMessage response) =>
@@ -142,30 +145,39 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
         }
 
         var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellation).ConfigureAwait(false);
-        if (isGiven && ClusterIdOf(response) is { } id)
+        if (isGiven)
         {
-            _clusterId = id;
+            (_clusterId, _responder) = (ClusterIdOf(response) ?? _clusterId, server);
         }
 
         return response;
     }
 
-    /// <summary>Requests the id again if the node had none yet, as when an application starts together with a new cluster.</summary>
-    private async Task<string?> FindClusterIdAsync(CancellationToken cancellation)
+    /// <summary>
+    /// Returns the id that requests to learned addresses name. It is requested if no response has had it: the node has version 0.4, or an
+    /// application has started together with a new cluster.
+    /// </summary>
+    public async Task<string?> FindClusterIdAsync(CancellationToken cancellation)
     {
-        for (var i = 0; i < given.Count && _clusterId == _unformed; i++)
+        foreach (var server in given.OrderBy(server => server != _responder).TakeWhile(_ => (_clusterId ?? _unformed) == _unformed))
         {
             try
             {
-                await SendAsync(given[i], HttpMethod.Get, "/health/live", cancellation).ConfigureAwait(false);
+                using var status = JsonDocument.Parse(
+                    await SendAsync(server, HttpMethod.Get, "/status", cancellation).ConfigureAwait(false)
+                );
+                if (status.RootElement.TryGetProperty("cluster_id", out var id) && Guid.TryParse($"{id}", out var parsed))
+                {
+                    _clusterId = parsed.ToString();
+                }
             }
-            catch (NodeFailure)
+            catch (Exception e) when (e is NodeFailure or JsonException or InvalidOperationException)
             {
                 // Another node may know it. Otherwise the request names the empty id, and is refused.
             }
         }
 
-        return _clusterId;
+        return _clusterId ?? (given.Count > 0 ? _unformed : null);
     }
 
     [SuppressMessage("Security", "CA5350", Justification = "The protocol prescribes it, and it protects nothing.")]

@@ -12,6 +12,9 @@ internal static class ClientHandler
     /// <summary>The limit for a connection with its TLS handshake. A frozen node's system accepts connections, but nothing more.</summary>
     public static TimeSpan HandshakeTimeout { get; } = TimeSpan.FromSeconds(20);
 
+    /// <summary>How long a file waits for a node's refusal. If that comes while it is sent, Traefik closes the connection instead.</summary>
+    public static TimeSpan RefusalTimeout { get; } = TimeSpan.FromSeconds(10);
+
     /// <summary>Creates a handler, which the caller owns.</summary>
     /// <param name="tls">Which certificates and versions of TLS to accept.</param>
     public static SocketsHttpHandler Create(SslClientAuthenticationOptions tls) =>
@@ -22,6 +25,7 @@ internal static class ClientHandler
             AllowAutoRedirect = false,
             UseCookies = false,
             ConnectCallback = ConnectAsync,
+            Expect100ContinueTimeout = RefusalTimeout,
             ConnectTimeout = HandshakeTimeout,
             // Resolve host names again from time to time, in case an address changes.
             PooledConnectionLifetime = TimeSpan.FromMinutes(5),

@@ -67,7 +67,7 @@ internal sealed class Cluster
     /// <summary>The ids for writes.</summary>
     public WriteIds Ids { get; } = new(TimeProvider.System);
 
-    /// <summary>How long a request is repeated while no node accepts it, even if its timeout is longer. Default: no limit.</summary>
+    /// <summary>How long a request is repeated after its first failure, even if its timeout is longer. Default: no limit.</summary>
     public TimeSpan RetryTimeMax { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>The SQLite version of the first node contacted; null before.</summary>
@@ -218,6 +218,7 @@ internal sealed class Cluster
         var mayBeDone = request.MayBeDone;
         var tokenRefusals = 0;
         NodeFailure? reported = null;
+        long? firstFailure = null;
         Uri? next = null;
         var current = Volatile.Read(ref _current);
         var turn = (request.PrefersLeader ? _leader.Place : null) ?? current;
@@ -256,6 +257,7 @@ internal sealed class Cluster
                 _leader.Forget(place);
             }
 
+            firstFailure ??= Time.GetTimestamp();
             mayBeDone |= failure.MayHaveBeenExecuted;
             // Only a refusal by all nodes in a row shows that a new token is invalid. The node that knows it may have failed for a moment.
             tokenRefusals = request.HasNewToken && failure.Code is ErrorCodes.Unauthorized or ErrorCodes.Forbidden ? tokenRefusals + 1 : 0;
@@ -286,7 +288,7 @@ internal sealed class Cluster
             }
 
             var pause = Backoff.Delay((tries / _servers.Length) - 1, failure.RetryAfter, Random);
-            if (Left() <= pause || Time.GetElapsedTime(start) + pause > RetryTimeMax)
+            if (Left() <= pause || Time.GetElapsedTime(firstFailure.Value) + pause > RetryTimeMax)
             {
                 throw Explain(request, reported, mayBeDone);
             }

@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Tls;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Mvc;
 

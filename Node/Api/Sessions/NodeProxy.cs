@@ -40,13 +40,23 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
 
     /// <summary>Forwards a request to the master while its body arrives, whatever its size, and writes the response.</summary>
     /// <returns>Null, or why there is no response. Then nothing was written.</returns>
-    public Task<Unanswered?> ForwardToMasterAsync(HttpContext context) =>
-        ForwardAsync(
-            context,
-            topology.Master,
-            "The master node",
-            new StreamContent(context.Request.Body) { Headers = { ContentLength = context.Request.ContentLength } }
-        );
+    public async Task<Unanswered?> ForwardToMasterAsync(HttpContext context)
+    {
+        var master = topology.Master;
+        try
+        {
+            // The request has no time limit, so a frozen master would keep it for ever.
+            using var limit = new CancellationTokenSource(ConnectionLimits.FailoverSilence);
+            await HttpWith(token: null).SendAsync(new(topology.AddressOf(master)), HttpMethod.Get, "/health/live", limit.Token);
+        }
+        catch (Exception e) when (e is NodeFailure or UriFormatException || NodeHttp.IsLoss(e))
+        {
+            return new($"The master node {master} does not respond to node {topology.Self}.", MayHaveArrived: false);
+        }
+
+        var body = new StreamContent(context.Request.Body) { Headers = { ContentLength = context.Request.ContentLength } };
+        return await ForwardAsync(context, master, "The master node", body);
+    }
 
     /// <param name="role">How errors name the other node, before its id.</param>
     private async Task<Unanswered?> ForwardAsync(HttpContext context, NodeId owner, string role, HttpContent body)
@@ -132,7 +142,7 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
             );
         }
 
-        var network = new NetworkTransport(new(_http.Current, token, given: []), new(ConnectionLimits.FailoverSilence, AnswerBytesMax));
+        var network = new NetworkTransport(HttpWith(token), new(ConnectionLimits.FailoverSilence, AnswerBytesMax));
         try
         {
             return await network.CallAsync(new(address), call, cancellation);
@@ -144,6 +154,8 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
     }
 
     public void Dispose() => _http.Dispose();
+
+    private NodeHttp HttpWith(string? token) => new(_http.Current, token, given: [], topology.ClusterId.ToString());
 
     /// <summary>A forwarded request without a response.</summary>
     /// <param name="Why">A sentence for the client.</param>

@@ -82,7 +82,11 @@ public sealed class FailoverTests
         using var connection = await OpenAsync(proxy, authority);
         var refusal = $"This needs the node at {master.Address}, but the cluster was reached by https.*";
 
-        await connection.Awaiting(c => c.SendToMasterAsync(NeedMasterAsync)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
+        await connection
+            .Awaiting(c => c.SendToMasterAsync(NeedMasterAsync, default))
+            .Should()
+            .ThrowAsync<ToolException>()
+            .WithMessage(refusal);
         await connection.Awaiting(c => c.SendAsync(NeedMasterAsync, default)).Should().ThrowAsync<ToolException>().WithMessage(refusal);
         string[][] commands =
         [

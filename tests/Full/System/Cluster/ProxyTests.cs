@@ -49,7 +49,7 @@ public sealed class ProxyTests
     [Theory]
     [InlineData("nginx")]
     [InlineData("haproxy")]
-    public async Task Provider_that_only_reads_leaves_a_node_that_is_cut_off(string program)
+    public async Task Readers_and_writers_leave_a_node_that_is_cut_off(string program)
     {
         await using var arena = await Arena.StartAsync(3, TimeSpan.FromMinutes(1));
         using var proxy = await StartAsync(program, arena.Cluster);
@@ -60,14 +60,26 @@ public sealed class ProxyTests
         var lost = await NodeOfAsync(connection);
         int[] others = [.. Enumerable.Range(0, 3).Except([lost])];
 
+        // Like the shell, it repeats for less time than its first attempt waits at that node.
+        using var http = new HttpClient();
+        Uri[] balancer = [new(Address)];
+        var tool = new DistDb.Data.Cluster(balancer, new(http, token: null, balancer)) { RetryTimeMax = TimeSpan.FromSeconds(10) };
+        while ((await tool.Network.ConnectAsync(balancer[0], default)).Node != lost)
+        {
+            tool.Close();
+        }
+
         foreach (var link in others.SelectMany(other => new[] { arena.Link(lost, other), arena.Link(other, lost) }))
         {
             _ = link.Begin(new LinkFaultKind.Stalled());
         }
 
+        await using var writer = DistDb.Tools.Client.ToolSql.Open(tool, "main", TimeSpan.FromMinutes(2));
+        var writing = writer.ExecuteAsync("DELETE FROM t WHERE a IS NULL");
         await Wait.UntilAsync("the others write", async () => (await arena.Cluster[others[0]].ExecAsync("UPDATE t SET a = 'new'")).IsOk);
         await Wait.UntilAsync("the client sees that", async () => await connection.QuerySingleAsync<string>("SELECT a FROM t") == "new");
         (await connection.ExecuteAsync("DELETE FROM t")).Should().Be(1);
+        (await writing).Should().Be(0);
     }
 
     [Fact]
