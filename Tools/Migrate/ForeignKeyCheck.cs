@@ -81,6 +81,29 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
         return (await connection.QueryAsync(Sql, cancellation, table)).Rows.Count > 0;
     }
 
+    /// <summary>
+    /// Returns a table whose parent an <c>INSERT</c> may delete and create again, or null. No check afterwards could see that foreign keys
+    /// would have changed its rows.
+    /// </summary>
+    public async Task<string?> FindReplacedAsync(MigrationStatement insert, CancellationToken cancellation)
+    {
+        const string Sql = """
+            SELECT p.name FROM sqlite_master AS p WHERE p.type = 'table' AND (
+                (p.name = ?1 COLLATE NOCASE AND (?2 = 'True' OR p.sql LIKE '%CONFLICT%REPLACE%'))
+                OR EXISTS (SELECT 1 FROM sqlite_master AS t WHERE t.type = 'trigger' AND t.tbl_name = ?1 COLLATE NOCASE
+                    AND (t.sql LIKE '%BEGIN%DELETE%' || p.name || '%' OR t.sql LIKE '%REPLACE%' || p.name || '%')))
+            """;
+        foreach (var parent in (await connection.QueryAsync(Sql, cancellation, insert.FilledTable!, $"{insert.Replaces}")).Rows)
+        {
+            if (await FindDependentAsync(parent[0].Text, cancellation) is { } child)
+            {
+                return child;
+            }
+        }
+
+        return null;
+    }
+
     private async Task<Dictionary<(string Table, string Parent), long>> CountAsync(CancellationToken cancellation) =>
         (await connection.QueryAsync(OrphansSql, cancellation)).Rows.ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
 }

@@ -22,7 +22,7 @@ internal sealed class MigrationFile
         var checksum = SHA256.HashData(Encoding.UTF8.GetBytes(text.Replace("\r\n", "\n", StringComparison.Ordinal)));
         Record = new(number, name, Convert.ToHexStringLower(checksum));
         int? begin = null;
-        var expectsKeys = true;
+        var (expectsKeys, asksForKeys) = (true, false);
 
         // These tools have foreign keys only if their address says so, which we do not know. Without them, no row is lost, and the checks
         // refuse a file that needs them.
@@ -45,7 +45,7 @@ internal sealed class MigrationFile
                     throw Refuse(line, "A file is one transaction, so it cannot use ROLLBACK or savepoints. Remove the statement.");
                 case { Pragma: { Name: Pragma.ForeignKeys, Argument: not null, IsOn: true } }:
                     // Foreign keys stay off until the end of a transaction. A database without them would reject the statement.
-                    (expectsKeys, mayLackKeys) = (true, false);
+                    (expectsKeys, asksForKeys, mayLackKeys) = (true, true, false);
                     break;
                 case var _ when ParameterNames.Find(sql).Count > 0:
                     throw Refuse(line, "The statement has a parameter. Write the value in its place.");
@@ -53,7 +53,11 @@ internal sealed class MigrationFile
                     expectsKeys &= statement.Pragma is not { Name: Pragma.ForeignKeys, Argument: not null };
                     TurnsForeignKeysOff |= !expectsKeys;
                     defersKeys |= statement.Pragma is { Name: Pragma.DeferForeignKeys, IsOn: true };
-                    var next = new MigrationStatement(statement, line) { ExpectsForeignKeys = expectsKeys };
+                    var next = new MigrationStatement(statement, line)
+                    {
+                        ExpectsForeignKeys = expectsKeys,
+                        AsksForForeignKeys = expectsKeys && asksForKeys,
+                    };
 
                     // D1 cannot turn foreign keys off, so its rebuilds only defer them.
                     if (!TurnsForeignKeysOff && (next.DroppedTable is null ? mayLackKeys && next.MayCascade : mayLackKeys || defersKeys))

@@ -11,11 +11,17 @@ internal sealed record MigrationStatement(BoundStatement Statement, int? Line = 
     /// <summary>Whether its file has not turned foreign keys off before it, or has turned them on again.</summary>
     public bool ExpectsForeignKeys { get; init; }
 
+    /// <summary>Whether it follows <c>PRAGMA foreign_keys = ON</c>, so that it has foreign keys with any tool.</summary>
+    public bool AsksForForeignKeys { get; init; }
+
     /// <summary>The table of <c>DROP TABLE</c>; null for other statements.</summary>
     public string? DroppedTable { get; } = FindDropped(new(Statement.Sql));
 
     /// <summary>The table or view of <c>INSERT INTO</c>; null for other statements.</summary>
     public string? FilledTable { get; } = Statement.ChangesRows ? FindFilled(new(Statement.Sql)) : null;
+
+    /// <summary>Whether it is <c>REPLACE</c> or <c>INSERT OR REPLACE</c>.</summary>
+    public bool Replaces => new SqlTokens(Statement.Sql) is var tokens && tokens.SkipPast("REPLACE") && tokens.IsKeyword("INTO");
 
     /// <summary>Whether it names a way to delete a row or change its key, which foreign keys would pass on to other tables.</summary>
     public bool MayCascade { get; } =

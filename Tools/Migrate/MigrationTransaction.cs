@@ -180,6 +180,18 @@ internal sealed class MigrationTransaction
             if (_firstWithoutKeys is not null && (dropsWithKeys || (statement.ExpectsForeignKeys && await MayCascadeAsync(statement))))
             {
                 await SendAsync();
+                if (
+                    hasTurnedOff
+                    && statement is { AsksForForeignKeys: true, FilledTable: not null }
+                    && await keys.FindReplacedAsync(statement, cancellation) is { } kept
+                )
+                {
+                    throw new MigrationException(
+                        $"{step.Place}: This may replace the parents of rows of \"{kept}\", but foreign keys stay off until the end of "
+                            + "the file. Put it into a file that begins with PRAGMA foreign_keys = ON."
+                    );
+                }
+
                 await keys.ForgetMendedAsync(cancellation);
                 unsent.Add(step);
                 await RequireParentsAsync(step.Place);

@@ -107,7 +107,8 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     [InlineData("SET NULL", "DROP TABLE IF EXISTS main.[P]", "Dropping \"P\" would delete or change rows of \"c\"")]
     [InlineData("CASCADE", Off + Rebuild + On + "DELETE FROM p; INSERT INTO p(x) VALUES('new');", "FOREIGN KEY constraint failed")]
     [InlineData("CASCADE", """CREATE TABLE n(id, b); INSERT INTO n("id","b") SELECT "id","b" FROM p""", "no such column: b")]
-    [InlineData("CASCADE", Off + On + Purge + "INSERT INTO purge VALUES (1); INSERT INTO p VALUES (1)", "FOREIGN KEY constraint failed")]
+    [InlineData("CASCADE", Off + On + Purge + "INSERT INTO purge VALUES (1); INSERT INTO p VALUES (1)", "This may replace the parents")]
+    [InlineData("CASCADE", Off + On + "REPLACE INTO p VALUES (1)", "This may replace the parents of rows of \"c\"")]
     [InlineData("NO ACTION", Rebuild, "FOREIGN KEY constraint failed")]
     public async Task A_file_that_would_change_other_data_fails_in_the_check_and_in_the_run(string action, string file, string reason)
     {
