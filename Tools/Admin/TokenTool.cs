@@ -117,13 +117,30 @@ internal static class TokenTool
                 RunAsync(
                     parsed,
                     connection,
-                    cluster => cluster.GetAsync<TokensAnswer>("/tokens", cancellation),
+                    cluster => ListAsync(cluster, cancellation),
                     ApiJsonContext.Default.TokensAnswer,
                     ShowAll,
                     cancellation
                 )
         );
         return command;
+    }
+
+    /// <summary>Gets all pages as one.</summary>
+    private static async Task<TokensAnswer> ListAsync(ClusterConnection cluster, CancellationToken cancellation)
+    {
+        var all = await cluster.GetAsync<TokensAnswer>("/tokens", cancellation);
+        while (all.Next is { } next)
+        {
+            var page = await cluster.GetAsync<TokensAnswer>($"/tokens?from={Uri.EscapeDataString(next)}", cancellation);
+            all = page with
+            {
+                Tokens = [.. all.Tokens, .. page.Tokens],
+                Missing = [.. all.Missing.UnionBy(page.Missing, node => node.Node)],
+            };
+        }
+
+        return all;
     }
 
     private static Command CreateRevoke()

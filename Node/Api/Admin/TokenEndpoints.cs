@@ -16,8 +16,9 @@ internal static partial class TokenEndpoints
 
     private const string SecretAdvice = "use \"distdb token init --cluster-secret-file\" with the secret that the nodes have now.";
 
-    private const int NameLengthMax = 64;
-    private const int DatabasesMax = 100;
+    /// <summary>The most tokens of a page. Clients of version 0.4 read only one, and that version allowed as many tokens.</summary>
+    private const int PageMax = 10_000;
+
     private const long LifetimeMaxS = 100L * 365 * 24 * 60 * 60;
 
     public static void Map(IEndpointRouteBuilder routes)
@@ -33,15 +34,25 @@ internal static partial class TokenEndpoints
 
     private static async Task<IResult> ListAsync(HttpContext context, TokenDirectory directory, TokenUses uses, ClusterPoll poll)
     {
+        var (query, limit) = (context.Request.Query, PageMax);
+        if (
+            query.TryGetValue("limit", out var text)
+            && !(int.TryParse(text, CultureInfo.InvariantCulture, out limit) && limit is >= 1 and <= PageMax)
+        )
+        {
+            throw Bad($"\"limit\" must be from 1 to {PageMax}");
+        }
+
+        List<StoredToken> page = [.. (directory.Current ?? TokenSet.Empty).From($"{query["from"]}").Take(limit + 1)];
         var (others, missing) = ClusterPoll.IsLocal(context)
             ? ([], [])
-            : await poll.GetAsync(context, "/tokens", ApiJsonContext.Default.TokensAnswer);
+            : await poll.GetAsync(context, $"/tokens{context.Request.QueryString}", ApiJsonContext.Default.TokensAnswer);
 
         // A node that is behind may list an earlier token with the same name.
         var elsewhere = others.SelectMany(other => other.Answer.Tokens).ToLookup(t => (t.Name, t.Created), t => t.LastUsed);
         var now = directory.Now;
         var tokens =
-            from token in (directory.Current ?? TokenSet.Empty).All
+            from token in page.Take(limit)
             let created = DateTimeOffset.FromUnixTimeMilliseconds(token.CreatedMs)
             select new TokenAnswer(
                 token.Name,
@@ -53,7 +64,10 @@ internal static partial class TokenEndpoints
                 elsewhere[(token.Name, created)].Append(uses.LastOf(token)).Max()
             );
         var since = others.Select(other => other.Answer.UsesSince).Append(uses.Since).Max();
-        return Results.Json(new TokensAnswer([.. tokens], since, missing), ApiJsonContext.Default.TokensAnswer);
+        return Results.Json(
+            new TokensAnswer([.. tokens], since, missing, page.ElementAtOrDefault(limit)?.Name),
+            ApiJsonContext.Default.TokensAnswer
+        );
     }
 
     private static async Task<IResult> CreateAsync(
@@ -184,6 +198,12 @@ internal static partial class TokenEndpoints
             BearerToken.HashOf(token),
             mustBeFirst
         );
+        if (StoredToken.Of(operation, directory.Now.ToUnixTimeMilliseconds()).FindFault() is { } fault)
+        {
+            // A leader of version 0.4 would not check that.
+            throw Bad(fault);
+        }
+
         switch (await directory.ChangeAsync(operation, caller, context.RequestAborted))
         {
             case WriteResult.Done:
@@ -213,21 +233,9 @@ internal static partial class TokenEndpoints
         }
     }
 
-    /// <exception cref="RequestRejectedException">The token's name, role or databases are invalid.</exception>
+    /// <exception cref="RequestRejectedException">A field cannot be converted.</exception>
     private static CheckedToken Check(TokenRequest request)
     {
-        if (
-            request.Name is not { Length: > 0 and <= NameLengthMax } name
-            || !char.IsAsciiLetterOrDigit(name[0])
-            || !name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '-' or '.' or '@')
-        )
-        {
-            throw Bad(
-                $"\"name\" must have 1 to {NameLengthMax} letters, digits, \"_\", \"-\", \".\" and \"@\", and begin "
-                    + "with a letter or a digit"
-            );
-        }
-
         var role = TokenRoles.Find(request.Role ?? "")
             ?? throw Bad($"\"role\" must be one of {string.Join(", ", TokenRoles.All.Select(r => $"\"{TokenRoles.NameOf(r)}\""))}");
         if (request.ExpiresInS is < 1 or > LifetimeMaxS)
@@ -235,39 +243,15 @@ internal static partial class TokenEndpoints
             throw Bad($"\"expires_in_s\" must be from 1 to {LifetimeMaxS} seconds, or be omitted for a token that does not expire");
         }
 
-        return new(name, role, CheckDatabases(request.Databases, role), request.ExpiresInS * 1000);
-    }
-
-    private static List<string> CheckDatabases(IReadOnlyList<string>? names, TokenRole role)
-    {
-        if (names is null)
-        {
-            return [];
-        }
-
-        if (role == TokenRole.Admin)
+        if (request.Databases is [])
         {
             throw Bad(
-                "\"databases\" cannot be used with the role \"admin\", which applies to the whole cluster; omit it, or choose another role"
+                $"\"databases\" must contain 1 to {StoredToken.DatabasesMax} database names, or be omitted for access to all databases"
             );
         }
 
-        if (names.Count is 0 or > DatabasesMax)
-        {
-            throw Bad($"\"databases\" must contain 1 to {DatabasesMax} database names, or be omitted for access to all databases");
-        }
-
-        return
-        [
-            .. names
-                .Select(n =>
-                    n is not null && DatabaseName.TryParse(n, out var database)
-                        ? database.Value
-                        : throw Bad($"\"{n}\" in \"databases\" is not a valid database name: {DatabaseName.Rule}")
-                )
-                .Distinct()
-                .Order(StringComparer.Ordinal),
-        ];
+        var databases = (request.Databases ?? []).Select(text => DatabaseName.TryParse(text ?? "", out var name) ? name.Value : text ?? "");
+        return new(request.Name, role, [.. databases.Distinct().Order(StringComparer.Ordinal)], request.ExpiresInS * 1000);
     }
 
     /// <summary>A name with the current second, because a token from an earlier recovery may exist.</summary>

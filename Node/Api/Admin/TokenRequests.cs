@@ -18,10 +18,16 @@ internal sealed record TokenRequest(string Name, string Role, IReadOnlyList<stri
 internal sealed record NewTokenAnswer(string Token, string Name, IReadOnlyList<string> Warnings);
 
 /// <summary>The response of <c>GET /tokens</c>.</summary>
-/// <param name="Tokens">All tokens, by name.</param>
+/// <param name="Tokens">A page of the tokens, by name.</param>
 /// <param name="UsesSince">The start of the node that has started last. Earlier uses of a token may be forgotten.</param>
 /// <param name="Missing">The nodes that did not respond, and whose uses are not included.</param>
-internal sealed record TokensAnswer(IReadOnlyList<TokenAnswer> Tokens, DateTimeOffset UsesSince, IReadOnlyList<MissingNode> Missing);
+/// <param name="Next">The value of <c>from</c> for the next page; null on the last one.</param>
+internal sealed record TokensAnswer(
+    IReadOnlyList<TokenAnswer> Tokens,
+    DateTimeOffset UsesSince,
+    IReadOnlyList<MissingNode> Missing,
+    string? Next = null
+);
 
 /// <summary>Information about a token, without the token itself.</summary>
 /// <param name="Role"><c>read</c>, <c>write</c>, <c>schema</c> or <c>admin</c>.</param>

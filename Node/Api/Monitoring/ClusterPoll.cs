@@ -55,7 +55,7 @@ internal sealed class ClusterPoll(ClusterTopology topology, RequestTimeouts time
     {
         if (
             !topology.ViewOf(peer).Link.IsConnected
-            || !Uri.TryCreate($"{topology.AddressOf(peer)}{path}?{Local}", UriKind.Absolute, out var url)
+            || !Uri.TryCreate($"{topology.AddressOf(peer)}{path}{(path.Contains('?') ? '&' : '?')}{Local}", UriKind.Absolute, out var url)
         )
         {
             return (peer.Value, null, "It is not connected.");
@@ -63,6 +63,7 @@ internal sealed class ClusterPoll(ClusterTopology topology, RequestTimeouts time
 
         using var limit = timeouts.Time.DeadlineAfter(_timeout).CancelAfter(context.RequestAborted);
         using var request = new HttpRequestMessage(HttpMethod.Get, url);
+        request.Headers.Add(Data.Calls.NodeHttp.ClusterHeader, topology.ClusterId.ToString());
         if (context.Request.Headers.Authorization is [{ } authorization])
         {
             request.Headers.TryAddWithoutValidation("Authorization", authorization);

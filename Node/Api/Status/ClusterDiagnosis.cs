@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using DistDb.Node.Api.Admin;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
@@ -352,7 +353,14 @@ internal static class ClusterDiagnosis
     }
 
     private static Diagnosis Tokens(NodeStatus[] nodes) =>
-        nodes.Select(n => n.Machine).Where(m => m?.TokenExpiresAt - m?.Time < _validityMin).Min(m => m!.TokenExpiresAt) is { } end
+        nodes.Max(n => n.Machine?.ValidTokenCount) is >= TokenTable.CountMax / 10 * 9 and var count
+            ? new(
+                "tokens",
+                Ok: false,
+                Text($"The cluster has {count} valid tokens, and refuses more than {TokenTable.CountMax}."),
+                "Revoke those that distdb token list shows as unused, and let new ones expire."
+            )
+        : nodes.Select(n => n.Machine).Where(m => m?.TokenExpiresAt - m?.Time < _validityMin).Min(m => m!.TokenExpiresAt) is { } end
             ? Warn(
                 new(
                     "tokens",
@@ -361,7 +369,7 @@ internal static class ClusterDiagnosis
                     "Find it with distdb token list, and give its clients a new one."
                 )
             )
-            : new("tokens", Ok: true, "No token expires within a week.", null);
+        : new("tokens", Ok: true, "No token expires within a week.", null);
 
     /// <summary>A cluster that only its own machine can reach is most likely a developer's, which needs no backups.</summary>
     private static Diagnosis Backups(NodeStatus[] nodes) =>

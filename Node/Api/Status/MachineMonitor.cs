@@ -1,4 +1,3 @@
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication;
@@ -29,7 +28,6 @@ internal sealed class MachineMonitor(
     private readonly Lock _lock = new();
     private MachineStatus? _last;
     private long _readAt;
-    private (TokenSet? Tokens, DateTimeOffset? At) _expiry;
 
     /// <summary>The current state. Some values can be a few seconds old.</summary>
     /// <param name="room">The room on the disk now.</param>
@@ -52,6 +50,7 @@ internal sealed class MachineMonitor(
                 Time = time.GetUtcNow(),
                 LogSyncMs = instruments.LogSyncMs,
                 TokenExpiresAt = FindTokenExpiry(time.GetUtcNow()),
+                ValidTokenCount = directory.Current?.CountValid(time.GetUtcNow().ToUnixTimeMilliseconds()),
             };
         }
     }
@@ -73,18 +72,11 @@ internal sealed class MachineMonitor(
             ReadableSecrets = [.. settings.SecretFiles.Where(path => Try<bool>(() => PrivateFiles.IsReadableByAll(path)) == true)],
         };
 
-    /// <summary>When the next token expires. There may be thousands, so they are searched only after a change or an expiry.</summary>
-    private DateTimeOffset? FindTokenExpiry(DateTimeOffset now)
-    {
-        var tokens = directory.Current;
-        if (tokens != _expiry.Tokens || _expiry.At <= now)
-        {
-            var ms = tokens?.All.Where(token => !token.HasExpired(now)).Min(token => token.ExpiresMs);
-            _expiry = (tokens, ms is null ? null : DateTimeOffset.FromUnixTimeMilliseconds(ms.Value));
-        }
-
-        return _expiry.At;
-    }
+    /// <summary>When the next token expires.</summary>
+    private DateTimeOffset? FindTokenExpiry(DateTimeOffset now) =>
+        directory.Current?.ExpiringFrom(now.ToUnixTimeMilliseconds() + 1).FirstOrDefault()?.ExpiresMs is { } ms
+            ? DateTimeOffset.FromUnixTimeMilliseconds(ms)
+            : null;
 
     /// <summary>Null if the operating system does not provide the value.</summary>
     private static T? Try<T>(Func<T?> read)

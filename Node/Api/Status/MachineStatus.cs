@@ -50,4 +50,7 @@ internal sealed record MachineStatus
 
     /// <summary>When the next token expires, in UTC; null if none will.</summary>
     public DateTimeOffset? TokenExpiresAt { get; init; }
+
+    /// <summary>The number of tokens that have not expired; null if it is unknown.</summary>
+    public int? ValidTokenCount { get; init; }
 }

@@ -19,7 +19,9 @@ internal static partial class TokenFile
     /// <exception cref="IOException">The disk failed, or is full.</exception>
     public static void Write(string folder, TokenSet tokens)
     {
-        Row[] rows = [.. tokens.All.Select(t => new Row(t.Name, TokenRoles.NameOf(t.Role), t.Databases, t.CreatedMs, t.ExpiresMs, t.Hash))];
+        // Version 0.4 has accepted any name in a move. Such a token would make the whole backup unusable.
+        var valid = tokens.All.Where(token => token.FindFault() is null);
+        Row[] rows = [.. valid.Select(t => new Row(t.Name, TokenRoles.NameOf(t.Role), t.Databases, t.CreatedMs, t.ExpiresMs, t.Hash))];
         using var file = new CountedFile(Path.Combine(folder, Name));
         JsonSerializer.Serialize(file, rows, Json.Default.RowArray);
     }
@@ -46,16 +48,12 @@ internal static partial class TokenFile
         }
     }
 
-    /// <summary>Checks a token before it enters the log, where an invalid one would stop every node that applies it.</summary>
     private static StoredToken Check(Row? row) =>
-        row is { Name.Length: > 0, Sha256.Length: CreateTokenOperation.HashBytes }
-        && !row.Name.Any(char.IsControl)
+        row is { Sha256.Length: CreateTokenOperation.HashBytes }
         && TokenRoles.Find(row.Role) is { } role
-        && (role != TokenRole.Admin || row.Databases.Count == 0)
-        && row is { CreatedMs: >= 0 and <= DatabaseWriter.TimeMsMax, ExpiresMs: null or <= DatabaseWriter.TimeMsMax }
-        && !(row.ExpiresMs <= row.CreatedMs)
-        && row.Databases.All(name => DatabaseName.TryParse(name ?? "", out var parsed) && parsed.Value == name)
-            ? new(row.Name, role, row.Databases, row.CreatedMs, row.ExpiresMs, row.Sha256)
+        && new StoredToken(row.Name, role, row.Databases, row.CreatedMs, row.ExpiresMs, row.Sha256) is var token
+        && token.FindFault() is null
+            ? token
             : throw Invalid($"the token \"{row?.Name}\" has a wrong field");
 
     private static InvalidDataException Invalid(string reason) => new($"{Name} in the backup is invalid: {reason}.");

@@ -9,8 +9,14 @@ internal sealed class OperationExecutor(ClusterState state)
     /// <summary>Checks the limits for a new operation. One in the log is executed whatever the limits are now.</summary>
     /// <returns>Why it is rejected, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? CheckLimits(Operation operation) =>
-        operation is SaveQueryOperation { Query: var query } ? state.Queries.CheckLimits(query) : null;
+    public Failure? CheckLimits(Operation operation, EntryContext entry) =>
+        operation switch
+        {
+            SaveQueryOperation { Query: var query } => state.Queries.CheckLimits(query),
+            CreateTokenOperation create => state.Tokens.CheckNew([StoredToken.Of(create, entry.TimeMs)]),
+            LoadDatabaseOperation { Arrival: { } arrival } load => state.Tokens.CheckNew(arrival.Tokens.Select(StoredToken.Of), load.Name),
+            _ => null,
+        };
 
     /// <summary>Executes an operation as part of the open entry.</summary>
     /// <returns>Why it failed, or null.</returns>
@@ -59,7 +65,7 @@ internal sealed class OperationExecutor(ClusterState state)
                 }
 
                 state.Registry.Drop(staging, entry.Index);
-                return load.Arrival is null ? null : Receive(load);
+                return load.Arrival is null ? null : Receive(load, entry);
             case CreateDatabaseOperation { Name: var name, IfNotExists: var isOptional, ForeignKeys: var foreignKeys }:
                 if (!state.Registry.Contains(name))
                 {
@@ -90,7 +96,7 @@ internal sealed class OperationExecutor(ClusterState state)
 
                 return isOptional ? null : new(FailureCode.NoSuchDatabase, $"The database \"{name}\" does not exist.");
             case CreateTokenOperation create:
-                return state.Tokens.Add(create, entry.TimeMs);
+                return state.Tokens.Add([new(create, entry.TimeMs)], entry, IsLeaving)?.Reason;
             case RevokeTokenOperation { Name: var name }:
                 return state.Tokens.Remove(name);
             case SaveQueryOperation { Query: var query }:
@@ -110,6 +116,8 @@ internal sealed class OperationExecutor(ClusterState state)
 
     private static Failure Exists(string name) =>
         new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was changed.");
+
+    private bool IsLeaving(string database) => state.Moves.Committed.GetValueOrDefault(database) is { State: MoveState.Leaving };
 
     private Failure? Execute(MoveOperation move)
     {
@@ -132,15 +140,12 @@ internal sealed class OperationExecutor(ClusterState state)
     }
 
     /// <summary>Adds what comes with a database from another cluster. It inherits no token from an earlier one with its name.</summary>
-    private Failure? Receive(LoadDatabaseOperation load)
+    private Failure? Receive(LoadDatabaseOperation load, EntryContext entry)
     {
         state.Tokens.RemoveDatabase(load.Name);
-        foreach (var (creation, timeMs) in load.Arrival!.Tokens)
+        if (state.Tokens.Add(load.Arrival!.Tokens, entry, IsLeaving) is var (name, refusal))
         {
-            if (state.Tokens.Add(creation, timeMs) is { } refusal)
-            {
-                return refusal with { Detail = $"The target does not accept the token \"{creation.Name}\". {refusal.Detail}" };
-            }
+            return refusal with { Detail = $"The target does not accept the token \"{name}\". {refusal.Detail}" };
         }
 
         foreach (var query in load.Arrival.Queries)

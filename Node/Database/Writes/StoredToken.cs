@@ -19,6 +19,11 @@ internal sealed record StoredToken(
     /// <summary>Bytes of the hash that make up the <see cref="Id"/>.</summary>
     public const int IdBytes = 16;
 
+    /// <summary>The most <see cref="Databases"/> of a token.</summary>
+    public const int DatabasesMax = 100;
+
+    private const int NameLengthMax = 64;
+
     /// <summary>See <see cref="Caller.TokenId"/>. Each creation generates another token, so the hash identifies it.</summary>
     public string Id { get; } = IdOf(Hash.Span);
 
@@ -45,6 +50,26 @@ internal sealed record StoredToken(
 
     /// <summary>Describes it for another cluster, where it expires at the same time.</summary>
     public Arrival.Token ToArriving() => new(new(Name, Role, Databases, ExpiresMs - CreatedMs, Hash, MustBeFirst: false), CreatedMs);
+
+    /// <summary>Whether it is an admin's that never expires. A cluster with tokens always has one.</summary>
+    public bool IsLasting => Role == TokenRole.Admin && ExpiresMs is null;
+
+    /// <summary>The rule that it violates, without a full stop, or null. The same rules apply to the API, backups and moves.</summary>
+    public string? FindFault() =>
+        Name is not { Length: > 0 and <= NameLengthMax }
+        || !char.IsAsciiLetterOrDigit(Name[0])
+        || !Name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '-' or '.' or '@')
+            ? $"\"name\" must have 1 to {NameLengthMax} letters, digits, \"_\", \"-\", \".\" and \"@\", and begin with a letter or a digit"
+        : Role == TokenRole.Admin && Databases.Count > 0
+            ? "\"databases\" cannot be used with the role \"admin\", which applies to the whole cluster; omit it, or choose another role"
+        : Databases.Count > DatabasesMax || Databases.Distinct().Count() < Databases.Count
+            ? $"\"databases\" must contain 1 to {DatabasesMax} database names, each once, or be omitted for access to all databases"
+        : Databases.Select(text => text ?? "").FirstOrDefault(text => !DatabaseName.TryParse(text, out var name) || name.Value != text)
+            is { } wrong
+            ? $"\"{wrong}\" in \"databases\" is not a valid database name: {DatabaseName.Rule}"
+        : CreatedMs is < 0 or > DatabaseWriter.TimeMsMax || ExpiresMs <= CreatedMs || ExpiresMs > DatabaseWriter.TimeMsMax
+            ? "Its creation and then its expiry must be between the years 1970 and 9999"
+        : null;
 
     /// <summary>Whether it has expired.</summary>
     public bool HasExpired(DateTimeOffset now) => now.ToUnixTimeMilliseconds() >= ExpiresMs;

@@ -1,46 +1,91 @@
+using System.Collections.Immutable;
 using System.Security.Cryptography;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
 
-/// <summary>All tokens as of one log entry. Immutable.</summary>
+/// <summary>All tokens as of one log entry. Immutable; a change or a search takes logarithmic time.</summary>
 internal sealed class TokenSet
 {
-    private readonly Dictionary<Guid, List<StoredToken>> _byHash;
-    private readonly Dictionary<string, StoredToken> _byId;
+    private readonly Index<string> _byId;
+    private readonly Index<string> _byDatabase;
+    private readonly Index<long> _byExpiry;
+    private readonly ImmutableList<StoredToken> _byName;
 
-    /// <param name="tokens">Sorted by name.</param>
-    public TokenSet(IReadOnlyList<StoredToken> tokens)
-    {
-        All = tokens;
-        _byId = tokens.DistinctBy(t => t.Id).ToDictionary(t => t.Id);
-        _byHash = tokens.GroupBy(t => KeyOf(t.Hash.Span)).ToDictionary(g => g.Key, g => g.ToList());
-    }
+    private static readonly Comparer<StoredToken?> _nameOrder = Comparer<StoredToken?>.Create(
+        (a, b) => string.CompareOrdinal(a?.Name, b?.Name)
+    );
+
+    private TokenSet(ImmutableList<StoredToken> byName, Index<string> byId, Index<string> byDatabase, Index<long> byExpiry) =>
+        (_byName, _byId, _byDatabase, _byExpiry) = (byName, byId, byDatabase, byExpiry);
 
     /// <summary>A set without tokens.</summary>
-    public static TokenSet Empty { get; } = new([]);
+    public static TokenSet Empty { get; } =
+        new(
+            [],
+            new(token => [token.Id], StringComparer.Ordinal),
+            new(token => token.Databases, StringComparer.Ordinal),
+            new(token => token.ExpiresMs is { } ms ? [ms] : [], Comparer<long>.Default)
+        );
 
     /// <summary>Sorted by name.</summary>
-    public IReadOnlyList<StoredToken> All { get; }
+    public IReadOnlyList<StoredToken> All => _byName;
 
     /// <summary>Finds a token by its <see cref="StoredToken.Id"/>, even if it has expired; null if it was revoked.</summary>
-    public StoredToken? FindById(string id) => _byId.GetValueOrDefault(id);
+    public StoredToken? FindById(string id) => _byId.FindFrom(id) is { } token && token.Id == id ? token : null;
+
+    /// <summary>Finds a token by its name, even if it has expired; null if there is none.</summary>
+    public StoredToken? FindByName(string name) => From(name).FirstOrDefault() is { } token && token.Name == name ? token : null;
+
+    /// <summary>The tokens from a name on, inclusive, sorted by name.</summary>
+    public IEnumerable<StoredToken> From(string name)
+    {
+        var found = _byName.BinarySearch(new(name, default, [], 0, null, new byte[StoredToken.IdBytes]), _nameOrder);
+        return Tail(_byName, found < 0 ? ~found : found);
+    }
+
+    /// <summary>The tokens that expire at or after a time, in milliseconds since 1970 UTC; the earliest first.</summary>
+    public IEnumerable<StoredToken> ExpiringFrom(long timeMs) => _byExpiry.From(timeMs).Select(entry => entry.Token!);
+
+    /// <summary>The number of tokens that have not expired at a time, in milliseconds since 1970 UTC.</summary>
+    public int CountValid(long timeMs) => All.Count - _byExpiry.CountBelow(timeMs + 1);
+
+    /// <summary>The tokens that name a database, sorted by name.</summary>
+    public IEnumerable<StoredToken> For(string database) =>
+        _byDatabase.From(database).TakeWhile(e => e.Key == database).Select(e => e.Token!);
 
     /// <summary>The tokens that give access to one database and no other.</summary>
-    public IEnumerable<StoredToken> OnlyFor(string database) => All.Where(t => t.Databases is [var only] && only == database);
+    public IEnumerable<StoredToken> OnlyFor(string database) => For(database).Where(token => token.Databases.Count == 1);
 
-    /// <summary>These tokens and further ones.</summary>
-    public TokenSet With(params IEnumerable<StoredToken> added) => new([.. All.Concat(added).OrderBy(t => t.Name, StringComparer.Ordinal)]);
+    /// <summary>These tokens and further ones, which replace those with their names.</summary>
+    public TokenSet With(params IEnumerable<StoredToken> tokens)
+    {
+        List<StoredToken> added = [.. tokens.DistinctBy(token => token.Name)];
+        var rest = Except(added.Select(token => token.Name));
+        var byName = rest._byName.ToBuilder();
+        added.ForEach(token => byName.Insert(~byName.BinarySearch(token, _nameOrder), token));
+        return new(byName.ToImmutable(), rest._byId.With(added), rest._byDatabase.With(added), rest._byExpiry.With(added));
+    }
+
+    /// <summary>These tokens without those that have some names.</summary>
+    public TokenSet Except(params IEnumerable<string> names)
+    {
+        List<StoredToken> removed = [.. names.Distinct().Select(FindByName).OfType<StoredToken>()];
+        var byName = removed.Aggregate(_byName, (rest, token) => rest.RemoveAt(rest.BinarySearch(token, _nameOrder)));
+        return new(byName, _byId.Except(removed), _byDatabase.Except(removed), _byExpiry.Except(removed));
+    }
 
     /// <summary>The tokens after databases were dropped, as <see cref="TokenTable.RemoveDatabase"/> leaves them.</summary>
-    public TokenSet Without(params HashSet<string> databases) =>
-        new([
-            // An empty list means all databases, so a token must not be left with one.
-            .. All.Where(t => t.Databases.Count == 0 || !t.Databases.All(databases.Contains))
-                .Select(t =>
-                    t.Databases.Any(databases.Contains) ? t with { Databases = [.. t.Databases.Where(d => !databases.Contains(d))] } : t
-                ),
-        ]);
+    public TokenSet Without(params HashSet<string> databases)
+    {
+        List<StoredToken> changed =
+        [
+            .. databases.SelectMany(For).Select(t => t with { Databases = [.. t.Databases.Where(d => !databases.Contains(d))] }),
+        ];
+
+        // An empty list means all databases, so a token must not be left with one.
+        return Except(changed.Select(token => token.Name)).With(changed.Where(token => token.Databases.Count > 0));
+    }
 
     /// <summary>
     /// Selects the tokens of a backup that can be added to these. A token that the operator has given to the new cluster takes precedence
@@ -48,18 +93,18 @@ internal sealed class TokenSet
     /// </summary>
     public List<StoredToken> SelectNew(IEnumerable<Arrival.Token> restored)
     {
-        var (names, ids) = (All.Select(t => t.Name).ToHashSet(), _byId.Keys.ToHashSet());
+        var (names, ids) = (All.Select(t => t.Name).ToHashSet(), All.Select(t => t.Id).ToHashSet());
         return [.. restored.Select(StoredToken.Of).Where(t => names.Add(t.Name) && ids.Add(t.Id))];
     }
 
-    /// <summary>The tokens after a committed operation. A database that has moved away counts as dropped.</summary>
+    /// <summary>The tokens after a committed operation. A database that has moved away counts as dropped; expired ones stay.</summary>
     /// <param name="operation">Null for a write of statements.</param>
     /// <param name="batch">The operation's entry.</param>
     public TokenSet After(Operation? operation, WriteBatch batch) =>
         operation switch
         {
             CreateTokenOperation create => With(StoredToken.Of(create, batch.TimeMs)),
-            RevokeTokenOperation revoke => new([.. All.Where(t => t.Name != revoke.Name)]),
+            RevokeTokenOperation revoke => Except(revoke.Name),
             DropDatabaseOperation { RestoredTokens: [_, ..] restored } => With(SelectNew(restored)),
             DropDatabaseOperation drop when batch.Scope.Others.Contains(drop.Name) => Without(drop.Name),
             MoveOperation { Step: MoveStep.Forget } move => Without(move.Name),
@@ -70,25 +115,42 @@ internal sealed class TokenSet
     /// <summary>Finds a token by its hash, even if it has expired; null if there is none.</summary>
     /// <param name="hash">SHA-256 of the client's token. The lookup time depends on the hash, which reveals nothing about a token, because
     /// clients cannot choose a token's hash.</param>
-    public StoredToken? Find(ReadOnlySpan<byte> hash)
+    public StoredToken? Find(ReadOnlySpan<byte> hash) =>
+        FindById(StoredToken.IdOf(hash)) is { } token && CryptographicOperations.FixedTimeEquals(token.Hash.Span, hash) ? token : null;
+
+    /// <summary>In native builds, LINQ's <c>Skip</c> may visit all earlier items.</summary>
+    private static IEnumerable<T> Tail<T>(IReadOnlyList<T> list, int first) =>
+        Enumerable.Range(first, list.Count - first).Select(i => list[i]);
+
+    /// <summary>The tokens in the order of a key, and then of their names. A token has any number of keys.</summary>
+    private sealed class Index<TKey>(
+        Func<StoredToken, IEnumerable<TKey>> keysOf,
+        ImmutableSortedSet<(TKey Key, StoredToken? Token)> entries
+    )
     {
-        StoredToken? found = null;
-        foreach (var token in _byHash.GetValueOrDefault(KeyOf(hash), []))
-        {
-            if (CryptographicOperations.FixedTimeEquals(token.Hash.Span, hash))
-            {
-                found = token;
-            }
-        }
+        public Index(Func<StoredToken, IEnumerable<TKey>> keysOf, IComparer<TKey> order)
+            : this(
+                keysOf,
+                ImmutableSortedSet.Create(
+                    comparer: Comparer<(TKey Key, StoredToken? Token)>.Create(
+                        (a, b) => order.Compare(a.Key, b.Key) is not 0 and var result ? result : _nameOrder.Compare(a.Token, b.Token)
+                    )
+                )
+            ) { }
 
-        return found;
+        // An entry without a token is never found, and precedes all with its key.
+        public int CountBelow(TKey key) => ~entries.IndexOf((key, null));
+
+        public StoredToken? FindFrom(TKey key) =>
+            CountBelow(key) is var position && position < entries.Count ? entries[position].Token : null;
+
+        public IEnumerable<(TKey Key, StoredToken? Token)> From(TKey key) => Tail(entries, CountBelow(key));
+
+        public Index<TKey> With(List<StoredToken> tokens) => new(keysOf, entries.Union(EntriesOf(tokens)));
+
+        public Index<TKey> Except(List<StoredToken> tokens) => new(keysOf, entries.Except(EntriesOf(tokens)));
+
+        private List<(TKey, StoredToken?)> EntriesOf(List<StoredToken> tokens) =>
+            [.. tokens.SelectMany(keysOf, (token, key) => (key, token))];
     }
-
-    private static Guid KeyOf(ReadOnlySpan<byte> hash) =>
-        hash.Length == CreateTokenOperation.HashBytes
-            ? new(hash[..16])
-            : throw new ArgumentException(
-                $"The hash has {hash.Length} bytes instead of {CreateTokenOperation.HashBytes} (SHA-256).",
-                nameof(hash)
-            );
 }

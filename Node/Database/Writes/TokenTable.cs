@@ -9,20 +9,21 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 internal sealed class TokenTable(Connection connection) : IDisposable
 {
-    /// <summary>Maximum number of tokens, because each change reads all of them.</summary>
-    public const int CountMax = 10_000;
+    /// <summary>Maximum number of tokens: four for each of the most databases. Each node keeps all of them in memory.</summary>
+    public const int CountMax = 200_000;
 
-    private static readonly string _isLasting = $"role = {(int)TokenRole.Admin} AND expires_ms IS NULL";
+    /// <summary>The <see cref="CountMax"/> of version 0.4, whose nodes would refuse the entry of a further token.</summary>
+    private const int EarlierCountMax = 10_000;
 
-    private readonly InternalStatement _read = connection.CreateInternal(
-        "SELECT name, hash, role, ifnull(databases, ''), created_ms, ifnull(expires_ms, 0) FROM _distdb_tokens ORDER BY name"
-    );
+    /// <summary>For a day, the client of an expired token is informed of that reason, and operators can see the token.</summary>
+    private const long ExpiredKeptMs = 24 * 60 * 60 * 1000;
 
-    private readonly InternalStatement _count = connection.CreateInternal("SELECT count(*), ifnull(sum(name = ?1), 0) FROM _distdb_tokens");
+    /// <summary>A new token deletes up to this many expired ones, so that a backlog shrinks, and each entry stays short.</summary>
+    private const int DeletedMax = 8;
 
-    private readonly InternalStatement _countOtherLasting = connection.CreateInternal(
-        $"SELECT count(*) FROM _distdb_tokens WHERE name <> ?1 AND {_isLasting}"
-    );
+    private const string Select = "SELECT name, hash, role, ifnull(databases, ''), created_ms, expires_ms FROM _distdb_tokens";
+
+    private readonly InternalStatement _read = connection.CreateInternal($"{Select} WHERE name = ?1");
 
     private readonly InternalStatement _add = connection.CreateInternal(
         "INSERT INTO _distdb_tokens(name, hash, role, databases, created_ms, expires_ms) VALUES (?1, ?2, ?3, "
@@ -31,14 +32,12 @@ internal sealed class TokenTable(Connection connection) : IDisposable
 
     private readonly InternalStatement _remove = connection.CreateInternal("DELETE FROM _distdb_tokens WHERE name = ?1");
 
-    private readonly InternalStatement _removeOfDatabase = connection.CreateInternal("DELETE FROM _distdb_tokens WHERE databases = ?1");
-
-    private readonly InternalStatement _removeFromLists = connection.CreateInternal(
-        "UPDATE _distdb_tokens SET databases = trim(replace(',' || databases || ',', ',' || ?1 || ',', ','), ',') "
-            + "WHERE instr(',' || databases || ',', ',' || ?1 || ',')"
+    private readonly InternalStatement _setDatabases = connection.CreateInternal(
+        "UPDATE _distdb_tokens SET databases = ?2 WHERE name = ?1"
     );
 
-    private bool _isTouched;
+    // The names of the rows that the open entry has written. Only the table knows which of these changes were rolled back.
+    private readonly HashSet<string> _touched = [];
 
     /// <summary>The tokens as of the last commit.</summary>
     public TokenSet Committed { get; private set; } = TokenSet.Empty;
@@ -47,45 +46,96 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public void Read()
     {
-        List<StoredToken> tokens = [];
-        while (_read.Step())
-        {
-            tokens.Add(
-                new(
-                    _read.Text(0),
-                    (TokenRole)_read.Integer(2),
-                    _read.Text(3).Split(',', StringSplitOptions.RemoveEmptyEntries),
-                    _read.Integer(4),
-                    _read.Integer(5) is not 0 and var expiresMs ? expiresMs : null,
-                    _read.Blob(1)
-                )
-            );
-        }
-
-        Committed = new(tokens);
-        _isTouched = false;
+        using var all = connection.CreateInternal(Select);
+        Committed = TokenSet.Empty.With(ReadRows(all));
+        _touched.Clear();
     }
 
-    /// <summary>Ends an entry. If it was committed and may have changed tokens, reads them again.</summary>
+    /// <summary>Ends an entry. If it was committed, reads the tokens that it may have changed.</summary>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
     public void EndEntry(bool isCommitted)
     {
-        if (isCommitted && _isTouched)
-        {
-            Read();
-        }
-
-        _isTouched = false;
+        Committed = isCommitted ? ReadCurrent() : Committed;
+        _touched.Clear();
     }
 
-    /// <summary>Adds a token.</summary>
-    /// <param name="timeMs">The entry's time, in milliseconds since 1970 UTC.</param>
-    /// <returns>Why it was not added, or null.</returns>
-    /// <exception cref="StorageFailedException">The file cannot be written.</exception>
-    public Failure? Add(CreateTokenOperation token, long timeMs)
+    /// <summary>
+    /// Checks tokens before they enter the log. A token with the id of another one would get that one's rights wherever a request is
+    /// checked again. Only the leader calls this, because entries of version 0.4 must keep their effect.
+    /// </summary>
+    /// <param name="tokens">The new tokens.</param>
+    /// <param name="replaced">The database whose tokens they replace, or null.</param>
+    /// <returns>Why one of them is rejected, or null.</returns>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public Failure? CheckNew(IEnumerable<StoredToken> tokens, string? replaced = null)
     {
-        _isTouched = true;
-        var (count, isNameTaken) = Count(token.Name);
+        var (others, ids) = (ReadCurrent().Without(replaced is null ? [] : [replaced]), new HashSet<string>());
+        foreach (var token in tokens)
+        {
+            if (token.FindFault() is { } fault)
+            {
+                return new(FailureCode.BadRequest, $"A token is invalid. {fault}. Nothing was done.");
+            }
+
+            // With the same name too, the error about that name is clearer.
+            if (!ids.Add(token.Id) || (others.FindById(token.Id) is { } twin && twin.Name != token.Name))
+            {
+                return new(
+                    FailureCode.Conflict,
+                    $"The token \"{token.Name}\" has the secret of another one. Nothing was done; revoke either."
+                );
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Adds tokens, and deletes a few that have expired.</summary>
+    /// <param name="tokens">The tokens, with the times of their creation.</param>
+    /// <param name="entry">The open entry.</param>
+    /// <param name="isLeaving">Whether a database is being moved away. That would fail if it lost a token meanwhile.</param>
+    /// <returns>The first token that was not added, and why; or null. The caller then rolls back.</returns>
+    /// <exception cref="StorageFailedException">The file cannot be written.</exception>
+    public (string Name, Failure Reason)? Add(IReadOnlyList<Arrival.Token> tokens, EntryContext entry, Func<string, bool> isLeaving)
+    {
+        var (current, isUpgraded) = (ReadCurrent(), entry.Protocol >= ProtocolVersion.RowHashes);
+        if (isUpgraded)
+        {
+            var lastMs = entry.TimeMs - (current.All.Count + tokens.Count > CountMax ? 0 : ExpiredKeptMs);
+            var expired = current.ExpiringFrom(long.MinValue).TakeWhile(token => token.ExpiresMs <= lastMs);
+            List<string> names = [.. expired.Where(t => !t.Databases.Any(isLeaving)).Take(DeletedMax * tokens.Count).Select(t => t.Name)];
+            names.ForEach(Delete);
+            current = current.Except(names);
+        }
+
+        foreach (var token in tokens)
+        {
+            // An operator who has lost all admin tokens needs a new one to revoke others.
+            var stored = StoredToken.Of(token);
+            if (
+                FindRefusal(
+                    token.Creation,
+                    current,
+                    !isUpgraded ? EarlierCountMax
+                        : stored.IsLasting ? int.MaxValue
+                        : CountMax
+                ) is
+                { } refusal
+            )
+            {
+                return (stored.Name, refusal);
+            }
+
+            Insert(stored);
+            current = current.With(stored);
+        }
+
+        return null;
+    }
+
+    private static Failure? FindRefusal(CreateTokenOperation token, TokenSet others, int countMax)
+    {
+        var count = others.All.Count;
         if (token.MustBeFirst && count > 0)
         {
             return new(
@@ -94,7 +144,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             );
         }
 
-        if (isNameTaken)
+        if (others.FindByName(token.Name) is not null)
         {
             return new(
                 FailureCode.Conflict,
@@ -111,12 +161,11 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             );
         }
 
-        if (count >= CountMax)
+        if (count >= countMax)
         {
             return new(FailureCode.Conflict, $"The cluster has reached its limit of {count} tokens. Nothing was done; revoke some first.");
         }
 
-        Insert(StoredToken.Of(token, timeMs));
         return null;
     }
 
@@ -125,19 +174,15 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// cluster's own tokens, because the cluster could not start otherwise.
     /// </summary>
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
-    public void Restore(IReadOnlyList<Arrival.Token> tokens)
-    {
-        _isTouched = true;
-        Committed.SelectNew(tokens).ForEach(Insert);
-    }
+    public void Restore(IReadOnlyList<Arrival.Token> tokens) => Committed.SelectNew(tokens).ForEach(Insert);
 
     /// <summary>Removes a token.</summary>
     /// <returns>Why it was not removed, or null.</returns>
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
     public Failure? Remove(string name)
     {
-        _isTouched = true;
-        if (!Count(name).IsNameTaken)
+        var current = ReadCurrent();
+        if (current.FindByName(name) is not { } token)
         {
             return new(
                 FailureCode.NoSuchToken,
@@ -145,10 +190,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             );
         }
 
-        _ = _countOtherLasting.Bind(1, name).Step();
-        var others = _countOtherLasting.Integer(0);
-        _countOtherLasting.Reset();
-        if (others == 0)
+        if (token.IsLasting && !current.All.Any(other => other.IsLasting && other.Name != name))
         {
             return new(
                 FailureCode.Conflict,
@@ -157,7 +199,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             );
         }
 
-        _remove.Bind(1, name).Run();
+        Delete(name);
         return null;
     }
 
@@ -168,25 +210,32 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
     public void RemoveDatabase(string database)
     {
-        _isTouched = true;
-
-        // This must come first, because an empty list means all databases.
-        _removeOfDatabase.Bind(1, database).Run();
-        _removeFromLists.Bind(1, database).Run();
+        foreach (var token in ReadCurrent().For(database))
+        {
+            // An empty list would mean all databases.
+            if (string.Join(',', token.Databases.Where(name => name != database)) is { Length: > 0 } others)
+            {
+                _touched.Add(token.Name);
+                _setDatabases.Bind(1, token.Name).Bind(2, others).Run();
+            }
+            else
+            {
+                Delete(token.Name);
+            }
+        }
     }
 
     public void Dispose()
     {
-        foreach (
-            var statement in (ReadOnlySpan<InternalStatement>)
-                [_read, _count, _countOtherLasting, _add, _remove, _removeOfDatabase, _removeFromLists]
-        )
+        foreach (var statement in (ReadOnlySpan<InternalStatement>)[_read, _add, _remove, _setDatabases])
         {
             statement.Dispose();
         }
     }
 
-    private void Insert(StoredToken token) =>
+    private void Insert(StoredToken token)
+    {
+        _touched.Add(token.Name);
         _add.Bind(1, token.Name)
             .Bind(2, token.Hash.Span)
             .Bind(3, (long)token.Role)
@@ -194,12 +243,27 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             .Bind(5, token.CreatedMs)
             .Bind(6, token.ExpiresMs ?? 0)
             .Run();
+    }
 
-    private (long Count, bool IsNameTaken) Count(string name)
+    private void Delete(string name)
     {
-        _ = _count.Bind(1, name).Step();
-        var count = (_count.Integer(0), _count.Integer(1) > 0);
-        _count.Reset();
-        return count;
+        _touched.Add(name);
+        _remove.Bind(1, name).Run();
+    }
+
+    /// <summary>The tokens with the changes of the open entry.</summary>
+    private TokenSet ReadCurrent() =>
+        _touched.Count == 0 ? Committed : Committed.Except(_touched).With(_touched.SelectMany(name => ReadRows(_read.Bind(1, name))));
+
+    private static IEnumerable<StoredToken> ReadRows(InternalStatement rows)
+    {
+        while (rows.Step())
+        {
+            // Version 0.4 has accepted any time in a move. No list or backup could then be written.
+            long? expiresMs = rows.IsNull(5) ? null : Math.Clamp(rows.Integer(5), 1, DatabaseWriter.TimeMsMax);
+            var createdMs = Math.Clamp(rows.Integer(4), 0, expiresMs - 1 ?? DatabaseWriter.TimeMsMax);
+            var databases = rows.Text(3).Split(',', StringSplitOptions.RemoveEmptyEntries);
+            yield return new(rows.Text(0), (TokenRole)rows.Integer(2), databases, createdMs, expiresMs, rows.Blob(1));
+        }
     }
 }

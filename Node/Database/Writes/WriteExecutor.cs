@@ -31,7 +31,7 @@ internal sealed class WriteExecutor(
     {
         if (command.Operation is { } operation)
         {
-            return operations!.CheckLimits(operation) is { } exceeded
+            return operations!.CheckLimits(operation, entry) is { } exceeded
                 ? new WriteOutcome.Failed(exceeded)
                 : ExecuteOperation(entry, command, operation, ordinal, rights);
         }

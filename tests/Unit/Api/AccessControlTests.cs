@@ -14,7 +14,7 @@ public sealed class AccessControlTests
 {
     private static readonly DateTimeOffset _now = DateTimeOffset.FromUnixTimeMilliseconds(1_800_000_000_000);
 
-    private static readonly TokenSet _tokens = new([
+    private static readonly TokenSet _tokens = TokenSet.Empty.With([
         .. TokenRoles.All.Select(r => Stored(TokenRoles.NameOf(r), r, expiresMs: null)),
         Stored("expired", TokenRole.Admin, _now.ToUnixTimeMilliseconds()),
         Stored("expiring", TokenRole.Admin, _now.ToUnixTimeMilliseconds() + 1),

@@ -170,6 +170,55 @@ public sealed class TokenTests : IDisposable
 
     private static byte[] Hash(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token));
 
+    [Theory]
+    [InlineData(ProtocolVersion.Current, 23, "admin new old")]
+    [InlineData(ProtocolVersion.Current, 25, "admin new")]
+    [InlineData(ProtocolVersion.First, 25, "admin new old")]
+    public void A_new_token_deletes_those_that_have_expired_a_day_before(int protocol, int hours, string names)
+    {
+        Do(Create("admin", TokenRole.Admin));
+        Do(Create("old", TokenRole.Read, ["a"], lifetimeMs: 1));
+
+        _db.Writer.Begin(_db.NextEntry() with { TimeMs = Tokens.All[1].CreatedMs + (hours * 3_600_000), Protocol = protocol });
+        Execute(Create("new", TokenRole.Read)).Should().BeOfType<WriteOutcome.Succeeded>();
+        _db.Writer.Commit();
+
+        string.Join(' ', Tokens.All.Select(token => token.Name)).Should().Be(names);
+        Tokens.For("a").Should().HaveCount(names.Contains("old") ? 1 : 0);
+    }
+
+    [Fact]
+    public void At_the_limit_a_new_token_replaces_an_expired_one_and_an_admin_still_gets_one()
+    {
+        Do(Create("admin", TokenRole.Admin));
+        Do(new CreateDatabaseOperation("marker", IfNotExists: false));
+        var expiredMs = Tokens.All[0].CreatedMs - 2;
+        var tokens = Enumerable
+            .Range(1, TokenTable.CountMax - 1)
+            .Select(i => new Arrival.Token(Create($"t{i}", TokenRole.Read, lifetimeMs: i == 1 ? 1 : null), expiredMs));
+        Do(new DropDatabaseOperation("marker", IfExists: false) { RestoredTokens = [.. tokens] });
+
+        Do(Create("last", TokenRole.Read));
+        Fail(Create("more", TokenRole.Read)).Detail.Should().Contain("limit of 200000 tokens");
+        Do(Create("rescue", TokenRole.Admin));
+
+        Tokens.FindByName("t1").Should().BeNull();
+        Tokens.Find(Hash("t77777"))!.Name.Should().Be("t77777");
+    }
+
+    [Theory]
+    [InlineData("reader", "admin", 1, "secret of another one")]
+    [InlineData("reader", "own", 1L << 60, "between the years")]
+    [InlineData("two\nlines", "own", 1, "letters, digits")]
+    public void A_token_that_comes_with_a_move_is_checked_like_any_other(string name, string secret, long createdMs, string reason)
+    {
+        Do(Create("admin", TokenRole.Admin));
+        var token = new Arrival.Token(Create(name, TokenRole.Read, ["a"]) with { Hash = Hash(secret) }, createdMs);
+        var load = new LoadDatabaseOperation("a", "staging", 0, Replaces: false, ForeignKeys: true);
+
+        Fail(load with { Arrival = new(Guid.NewGuid(), Guid.NewGuid(), [token], []) }).Detail.Should().Contain(reason);
+    }
+
     private static CreateTokenOperation Create(
         string name,
         TokenRole role,

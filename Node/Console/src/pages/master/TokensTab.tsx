@@ -24,7 +24,17 @@ const lifetimes = [
 export function TokensTab() {
   const connection = useConnection()
   const session = useSession()
-  const { data, error, reload } = useGet<{ tokens: Token[] }>('/tokens')
+  const [from, setFrom] = useState('')
+  const { data, error, reload } = useGet<{ tokens: Token[]; next?: string | null }>(`/tokens?limit=200&from=${encodeURIComponent(from)}`)
+  const isFirst = from === '' && data?.tokens.length === 0
+  const pager = (from !== '' || data?.next) && (
+    <>
+      <TextInput aria-label="First name to list" placeholder="Go to name" value={from} onChange={e => setFrom(e.currentTarget.value)} />
+      <Button variant="default" disabled={!data?.next} onClick={() => setFrom(data!.next!)}>
+        Next page
+      </Button>
+    </>
+  )
   const [doomed, setDoomed] = useState<string | null>(null)
   const revoke = async (name: string) => {
     await connection.request(`/tokens/${encodeURIComponent(name)}`, { method: 'DELETE' })
@@ -32,7 +42,7 @@ export function TokensTab() {
   }
   const onMade = (token: NewToken) => {
     session.showNewToken(token)
-    if (data?.tokens.length === 0) {
+    if (isFirst) {
       // This was the first token, so the cluster requires it from now on.
       session.signIn(token.token)
     }
@@ -42,12 +52,12 @@ export function TokensTab() {
   return (
     <Stack gap="md">
       <ErrorAlert error={error} />
-      {data && data.tokens.length === 0 ? (
+      {isFirst ? (
         <FirstToken onMade={onMade} />
       ) : (
         <>
           <NewTokenForm onMade={onMade} />
-          <Panel title="Tokens" flush>
+          <Panel title="Tokens" flush actions={pager}>
             <ScrollTable label="All tokens" columns={['Name', 'Role', 'Databases', 'Created', 'Expires', '']}>
               {(data?.tokens ?? []).map(t => (
                 <Table.Tr key={t.name}>
