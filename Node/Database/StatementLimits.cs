@@ -30,6 +30,9 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep it.</summary>
     private const long LargeBytes = 32 << 20;
 
+    /// <summary>Temporary files may have this many times the size limit of a database. Sorting a whole table needs twice its size.</summary>
+    private const int TemporaryFactor = 4;
+
     /// <summary>An interrupt is gentler than a failed allocation, so SQLite gets this long to notice the time limit by itself.</summary>
     private static readonly TimeSpan _grace = TimeSpan.FromMilliseconds(100);
 
@@ -42,6 +45,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     private DatabaseOptions? _bounds;
     private byte* _stackStart;
     private long _usedBytes;
+    private long _temporaryBytes;
     private SharedLimit? _shared;
     private long _sharedBytes;
     private bool _wasLarge;
@@ -56,6 +60,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
         Memory,
         SharedMemory,
         Stack,
+        TemporaryFiles,
     }
 
     /// <summary>The error if <see cref="DatabaseOptions.QueryMemory"/> is used up.</summary>
@@ -105,6 +110,11 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
                     + "Nothing was changed; simplify it, or process the data in parts."
             ),
             Resource.SharedMemory => NoSharedMemory,
+            Resource.TemporaryFiles => new(
+                FailureCode.TooLarge,
+                $"The statement needs more than {TemporaryFactor} times --max-database ({_bounds!.DatabaseBytesMax} bytes) for sorting and "
+                    + "temporary tables, and was stopped. Nothing was changed; process the data in parts."
+            ),
             _ => new(
                 FailureCode.TooLarge,
                 "The statement is nested too deeply, together with its views, triggers and generated columns. "
@@ -148,7 +158,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     }
 
     /// <summary>Gives the next statement its own memory.</summary>
-    public void BeginStatement() => (_usedBytes, _exhausted) = (0, Resource.None);
+    public void BeginStatement() => (_usedBytes, _temporaryBytes, _exhausted) = (0, 0, Resource.None);
 
     /// <summary>Applies the limits to the calling thread, which is about to call SQLite.</summary>
     public void Arm()
@@ -180,6 +190,20 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
         }
 
         return false;
+    }
+
+    /// <summary>Counts a change of a temporary file. False if the statement may not have it: all tenants share the disk.</summary>
+    /// <param name="bytes">The bytes by which it grows; negative if it shrinks.</param>
+    /// <param name="fileBytes">Its new size. Temporary tables grow over all statements of a transaction.</param>
+    public bool TryResizeTemporary(long bytes, long fileBytes)
+    {
+        _temporaryBytes = Math.Max(0, _temporaryBytes + bytes);
+        var fits =
+            bytes <= 0
+            || _bounds!.DatabaseBytesMax == 0
+            || Math.Max(_temporaryBytes, fileBytes) / TemporaryFactor <= _bounds.DatabaseBytesMax;
+        _exhausted = !fits && _exhausted == Resource.None ? Resource.TemporaryFiles : _exhausted;
+        return fits;
     }
 
     /// <summary>Counts memory that SQLite has released. That of earlier statements gives no credit.</summary>

@@ -7,6 +7,9 @@ namespace DistDb.Data.Calls;
 /// <summary>Receives the frames of one end of a connection. Its methods are called one at a time.</summary>
 internal interface IFrameReceiver
 {
+    /// <summary>Whether <see cref="OnReadAsync"/> must be called before the next frame, even if that has arrived.</summary>
+    bool NeedsPause => false;
+
     /// <summary>Handles a frame without blocking. The payload is valid only until it returns.</summary>
     /// <exception cref="InvalidDataException">The frame is malformed.</exception>
     void Receive(Frame frame);
@@ -44,8 +47,11 @@ internal static class FrameReader
                 Array.Resize(ref buffer, Frame.HeaderBytes + Frame.PayloadBytesMax);
             }
 
-            count = Dispatch(buffer.AsSpan(0, count), receiver);
-            await receiver.OnReadAsync().ConfigureAwait(false);
+            do
+            {
+                count = Dispatch(buffer.AsSpan(0, count), receiver);
+                await receiver.OnReadAsync().ConfigureAwait(false);
+            } while (Frame.TryRead(buffer.AsSpan(0, count), out _));
         }
     }
 
@@ -53,11 +59,11 @@ internal static class FrameReader
     public static bool IsLoss(Exception e) =>
         e is WebSocketException or IOException or OperationCanceledException or ObjectDisposedException;
 
-    /// <returns>The number of bytes of an incomplete frame, which were moved to the beginning.</returns>
+    /// <returns>The number of remaining bytes, which were moved to the beginning.</returns>
     private static int Dispatch(Span<byte> bytes, IFrameReceiver receiver)
     {
         var rest = bytes;
-        while (Frame.TryRead(rest, out var frame))
+        while (!receiver.NeedsPause && Frame.TryRead(rest, out var frame))
         {
             receiver.Receive(frame);
             rest = rest[(Frame.HeaderBytes + frame.Payload.Length)..];

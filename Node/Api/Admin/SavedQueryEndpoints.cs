@@ -82,15 +82,19 @@ internal static class SavedQueryEndpoints
         Operation operation,
         string database,
         string name
-    ) =>
-        ClusterEndpoints.Answer(
-            await writes.SubmitAsync(operation, ClientAccess.Of(context).BeginChange(), context.RequestAborted),
+    )
+    {
+        // The change goes on if its client disconnects, so it keeps its place.
+        using var slot = context.RequestServices.GetRequiredService<Gates>().SavedQueries.Enter(context);
+        return ClusterEndpoints.Answer(
+            await writes.SubmitAsync(operation, ClientAccess.Of(context).BeginChange(), CancellationToken.None),
             index =>
                 Results.Json(
                     new SavedQueryChangeAnswer(name, database, index.Value, topology.Self.Value),
                     ApiJsonContext.Default.SavedQueryChangeAnswer
                 )
         );
+    }
 
     /// <exception cref="RequestRejectedException">The name is invalid, or the client cannot use the database.</exception>
     private static string DatabaseOf(HttpContext context, string? name)

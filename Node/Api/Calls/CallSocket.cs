@@ -28,10 +28,14 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
     /// </summary>
     private const int StalledTicksMax = 30;
 
+    /// <summary>After this many rejections, other work gets the thread. One read can have thousands of frames, and no limit counts them.</summary>
+    private const int RejectedAtOnceMax = 8;
+
     private static readonly TimeSpan _tick = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<uint, SocketCall> _calls = [];
     private int _callCount;
+    private int _rejectedCount;
     private bool _hadCalls;
     private bool _isClosing;
     private string? _fault;
@@ -45,6 +49,8 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
 
     /// <summary>The number of calls that have not ended.</summary>
     public int CallCount => Volatile.Read(ref _callCount);
+
+    public bool NeedsPause => Volatile.Read(ref _rejectedCount) >= RejectedAtOnceMax;
 
     /// <summary>Serves calls until the connection ends.</summary>
     /// <param name="closing">Asks the client to use another connection, because the node stops.</param>
@@ -90,12 +96,14 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
         }
     }
 
-    /// <summary>Adds the error of a call to the unsent frames. Thread safe.</summary>
-    public void PostError(uint call, CallError error)
+    /// <summary>Sends the short error of a call that was not executed, without waiting for room. Thread safe.</summary>
+    public void Reject(uint call, CallError error)
     {
         var message = new WireWriter();
         CallCodec.Write(message, error);
         Writer.Post(new(FrameKind.Error, call, message.Written.Span));
+        Writer.FlushSoon();
+        Interlocked.Increment(ref _rejectedCount);
     }
 
     /// <summary>Removes a call that has ended. Thread safe.</summary>
@@ -140,9 +148,16 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
 
     async ValueTask IFrameReceiver.OnReadAsync()
     {
+        if (NeedsPause)
+        {
+            _rejectedCount = 0;
+            Interlocked.Exchange(ref _group, null)?.Disperse();
+            await Task.Yield();
+        }
+
         if (Writer.IsOverfull)
         {
-            // Errors do not wait for room. So a client that sends calls, but reads nothing, must be stopped here.
+            // Rejections do not wait for room. So a client that sends calls, but reads nothing, must be stopped here.
             Interlocked.Exchange(ref _group, null)?.Disperse();
             await Writer.WriteAsync(FrameKind.Alive, 0, default, CancellationToken.None);
             Writer.Flush();
@@ -170,8 +185,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
             refusal = e.Failure;
         }
 
-        PostError(number, Calls.Reject(refusal!, client));
-        Writer.FlushSoon();
+        Reject(number, Calls.Reject(refusal!, client));
         return null;
     }
 

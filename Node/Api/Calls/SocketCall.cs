@@ -18,6 +18,7 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
     private MessageBuffer? _upload;
     private MessageBuffer? _uploaded;
     private Call? _call;
+    private CallError? _error;
     private volatile bool _isInGroup;
 
     public uint Number => number;
@@ -58,7 +59,7 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
         }
         catch (RequestRejectedException e)
         {
-            Fail(socket.Calls.Reject(e.Failure));
+            socket.Reject(number, socket.Calls.Reject(e.Failure));
         }
         catch (InvalidDataException e)
         {
@@ -78,7 +79,7 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
         {
             if (error is not null)
             {
-                Fail(socket.Calls.Reject(error));
+                socket.Reject(number, socket.Calls.Reject(error));
             }
 
             End();
@@ -131,17 +132,20 @@ internal sealed class SocketCall(CallSocket socket, uint number, RunningCall run
     ValueTask ICallOutput.SendAsync(ReadOnlyMemory<byte> rows, bool isLast, CancellationToken cancellation) =>
         SendAsync(isLast ? FrameKind.LastRows : FrameKind.Rows, rows, cancellation);
 
-    public void Fail(CallError error)
-    {
-        socket.PostError(number, error);
-        Flush();
-    }
+    void ICallOutput.Fail(CallError error) => _error = error;
 
     private async Task ServeAsync()
     {
         try
         {
             await socket.Calls.ServeAsync(_call!, running, this);
+            if (_error is not null)
+            {
+                // Like an answer, it keeps the call's place until there is room. Otherwise unread errors would need memory without a limit.
+                var message = new WireWriter();
+                CallCodec.Write(message, _error);
+                await SendAsync(FrameKind.Error, message.Written, CancellationToken.None);
+            }
         }
         finally
         {

@@ -17,6 +17,14 @@ internal sealed class Gates(int requestsMax)
                 + "Nothing was done; try again in a moment."
         );
 
+    /// <summary>Changes of saved queries. Each is a log entry in the cluster's lane, where a revocation waits behind all of them.</summary>
+    public Gate SavedQueries { get; } =
+        new(
+            32,
+            $"This node has reached its limit of 32 concurrent changes of saved queries, {SharedLimit.OrShare}. "
+                + "Nothing was done; try again in a moment."
+        );
+
     /// <summary>Backups and restores. Each needs disk space and time.</summary>
     public Gate Transfers { get; } =
         new(2, "This node is already running two backups or restores. Nothing was done; try again later, or back up from another node.");

@@ -226,7 +226,8 @@ internal static unsafe class CountedVfs
         var (disk, meter, scope) = (state->Vfs->Disk, state->Meter, DiskScope.Current);
         var newBytes = Math.Max(0, offset + count - state->Length);
         var mayWrite =
-            state->IsForSorting ? scope.TrySpendOnSorting(disk, newBytes)
+            state->IsForSorting
+                ? StatementLimits.Current?.TryResizeTemporary(newBytes, offset + count) != false && scope.TrySpendOnSorting(disk, newBytes)
             : meter is null ? scope.TrySpend(disk, newBytes, newBytes)
             : state->IsWal ? meter.TryWriteWal(new(buffer, count), offset, newBytes, scope)
             : meter.TryExtendDatabase(newBytes, scope);
@@ -292,6 +293,7 @@ internal static unsafe class CountedVfs
         else
         {
             DiskScope.Innermost?.Refund(Math.Max(0, state->Length - bytes));
+            _ = state->IsForSorting ? StatementLimits.Current?.TryResizeTemporary(bytes - state->Length, bytes) : null;
         }
 
         state->Length = bytes;
