@@ -49,6 +49,8 @@ internal static class MoveEndpoints
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.MoveRequest, Example);
         var name = ReadName(database);
         var (id, result) = await (request is { Step: MoveRequest.Fence } ? FenceAsync() : SubmitAsync());
+        var destination = request.Step == MoveRequest.Fence ? $" to cluster {request.OtherCluster} at {ReadAddress(request.Address)}" : "";
+        context.Features.Set(new AuditLog.Detail($"{request.Step} of move {id}{destination}"));
         return result is WriteResult.Done { Index: var index }
             ? Results.Json(new MoveStepAnswer(id, index.Value), ApiJsonContext.Default.MoveStepAnswer)
             : Problem.ToResult(((WriteResult.NotDone)result).Failure);

@@ -9,8 +9,8 @@ namespace DistDb.Node.Api.Pipeline;
 /// </summary>
 /// <remarks>
 /// Anyone who reaches the port can cause rejections, so their rate is limited; otherwise they could fill the disk with the log. Each kind
-/// of event has its own limit. With a single one, a thief could hide the download of a backup behind a flood of other requests. Failed
-/// requests are a kind of their own for the same reason.
+/// of event has its own limit, so that one cannot hide another. An admin's successful actions have none: a thief could otherwise hide the
+/// download of one database behind sixty others.
 /// </remarks>
 /// <param name="getTokens">Returns the cluster's tokens; null if they are unknown.</param>
 /// <param name="logger">Has the category <see cref="Telemetry.LogLevels.Audit"/>.</param>
@@ -32,6 +32,9 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
     /// <summary>Marks a route whose requests are logged. Those that need the role <c>admin</c> and change something need no mark.</summary>
     public sealed record Audited;
 
+    /// <summary>A feature of a request, with what its path does not say. The text must have only values that were checked.</summary>
+    public sealed record Detail(string Text);
+
     /// <summary>Logs a request that has ended, if it is of interest.</summary>
     /// <param name="route">Its route, or null. The context no longer has it after an internal error.</param>
     /// <param name="status">The HTTP status of its response.</param>
@@ -44,8 +47,9 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
         }
         else if (route is not null && IsAudited(route, request))
         {
-            var caller = new Caller(AccessControl.AddressOf(context), context.Features.Get<ClientAccess>()?.TokenName);
-            Add($"{request.Method.ToUpperInvariant()} {route.RoutePattern.RawText}", Describe(request), caller, status);
+            var caller = StoredToken.CallerOf(AccessControl.AddressOf(context), context.Features.Get<ClientAccess>()?.Token);
+            var action = context.Features.Get<Detail>() is { } detail ? $"{Describe(request)} ({detail.Text})" : Describe(request);
+            Add($"{request.Method.ToUpperInvariant()} {route.RoutePattern.RawText}", action, caller, status);
         }
     }
 
@@ -101,7 +105,7 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
 
     private void Add(string kind, string action, Caller caller, int status)
     {
-        if (IsDue(status < StatusCodes.Status400BadRequest ? kind : $"failed {kind}"))
+        if (status < StatusCodes.Status400BadRequest ? caller.Role == TokenRole.Admin || IsDue(kind) : IsDue($"failed {kind}"))
         {
             LogAction(action, caller.Client, caller.Token ?? "none", status);
         }

@@ -39,7 +39,7 @@ public sealed class AuditLogTests : IDisposable
 
         _audit.AddOperation(new DropDatabaseOperation("shop", IfExists: false), new("10.0.0.9", "thief"), StatusCodes.Status200OK);
 
-        _log.Collector.Count.Should().Be((3 * (AuditLog.EventsMax + 1)) + 1);
+        _log.Collector.Count.Should().Be((2 * (AuditLog.EventsMax + 1)) + 1000 + 1, "an admin's successes are always logged");
         _log.LatestRecord.Message.Should().Be("Audit: drop_db shop from 10.0.0.9 ended with status 200; client token: thief.");
         _log.Collector.Clear();
 
@@ -50,7 +50,6 @@ public sealed class AuditLogTests : IDisposable
             .Should()
             .BeEquivalentTo(
                 "Audit: 940 earlier events for rejected tokens were omitted.",
-                "Audit: 940 earlier events for create_db were omitted.",
                 "Audit: 940 earlier events for failed drop_db were omitted."
             );
         _audit.AddFailedCall("10.0.0.9", "the-secret", StatusCodes.Status401Unauthorized, "unauthorized");
