@@ -12,9 +12,6 @@ namespace DistDb.Tools.Client;
 /// </summary>
 internal sealed class MatchingDatabases
 {
-    /// <summary>The most names in a line that only gives an overview.</summary>
-    private const int NamesShownMax = 10;
-
     private readonly ClusterConnection _cluster;
     private readonly Data.Cluster _provider;
     private readonly string _pattern;
@@ -45,11 +42,6 @@ internal sealed class MatchingDatabases
     /// <summary>Whether a failure is not about one database, so that all others would fail too, each after a long wait.</summary>
     public static bool AffectsAll(DistDbException failure) =>
         failure.Code is DistDbException.Unreachable or ErrorCodes.NoQuorum or ErrorCodes.NotMaster or ErrorCodes.Unauthorized;
-
-    /// <summary>Joins the first names, and counts the others.</summary>
-    public static string Abbreviate(IReadOnlyCollection<string> names) =>
-        string.Join(", ", names.Take(NamesShownMax))
-        + (names.Count > NamesShownMax ? FormattableString.Invariant($" and {names.Count - NamesShownMax:N0} more") : "");
 
     /// <summary>Lists the matching databases that the token may use, by name, without their tables.</summary>
     /// <exception cref="NodeFailure">The request failed.</exception>

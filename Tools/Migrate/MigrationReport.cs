@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using DistDb.Node.Commands;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;
@@ -77,7 +78,7 @@ internal sealed class MigrationReport
         {
             var (name, pending) = (_folder.Files.ElementAtOrDefault(version.Key - 1)?.Record.Name, _folder.Files.Count - version.Key);
             yield return $"{name ?? "No migration"} ({(pending == 0 ? "up to date" : $"{Count(pending, "file")} pending")}), "
-                + $"{Count(version.Count(), "database")}: {MatchingDatabases.Abbreviate([.. version.Select(state => state.Name)])}";
+                + $"{Count(version.Count(), "database")}: {NameList.Abbreviate([.. version.Select(state => state.Name)])}";
             foreach (var others in version.Where(_differences.ContainsKey).GroupBy(state => _differences[state]))
             {
                 yield return $"  Another schema in {Names(others)}: {string.Join("; ", others.Key)}";
@@ -95,12 +96,12 @@ internal sealed class MigrationReport
         {
             yield return $"The table {same.Key.Table} would {(same.Key.IsDropped ? "be dropped, with" : "lose")} "
                 + $"{Count(same.Sum(one => one.Loss.RowCount), "row")} in {Count(same.Count(), "database")}: "
-                + MatchingDatabases.Abbreviate([.. same.Select(one => one.Name)]);
+                + NameList.Abbreviate([.. same.Select(one => one.Name)]);
         }
 
         if (_run.Moved.Count > 0)
         {
-            yield return $"Moved to another cluster, so run the command there too: {MatchingDatabases.Abbreviate(_run.Moved)}";
+            yield return $"Moved to another cluster, so run the command there too: {NameList.Abbreviate(_run.Moved)}";
         }
 
         var counts = _run.States.CountBy(Classify).OrderBy(count => count.Key, StringComparer.Ordinal).ToDictionary();
@@ -109,7 +110,7 @@ internal sealed class MigrationReport
             + (_mode == MigrationMode.Check ? ". Nothing was changed." : ".");
         if (_mode == MigrationMode.Apply && HasProblems)
         {
-            yield return _run.States.Any(state => state.IsMismatch)
+            yield return !_run.KeepsGoing && _run.States.Any(state => state.IsMismatch)
                 ? "The run has stopped, because the folder does not match what was applied. --status lists all such databases."
                 : "Each file was applied completely or not at all. Remove the cause, and run the command again. --check finds all "
                     + "databases that would fail.";

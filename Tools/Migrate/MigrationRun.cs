@@ -34,6 +34,12 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
     /// <summary>How often a file is tried if its transaction is lost, as in an election. More losses in a row are reported.</summary>
     private const int AttemptsMax = 3;
 
+    /// <summary>As many as a run begins at once, at the highest parallelism.</summary>
+    private const int ReadAheadCount = 256;
+
+    /// <summary>The time limit for reading records, in seconds. Only a view in their place needs more.</summary>
+    private const int ReadTimeoutS = 30;
+
     private readonly List<DatabaseState> _states = [];
 
     // One instance of each schema, so that thousands of equal ones need little memory.
@@ -74,14 +80,15 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
 
     private async Task ProcessAsync(List<DatabaseState> states, CancellationToken cancellation)
     {
-        // All records are compared before the first write. Otherwise, some databases would get a changed file before another one shows
-        // that it has changed, and then no version of the file would suit all of them.
+        // The first databases are read before any write: an earlier run has begun with them, so they show if a file has changed since.
+        // Otherwise some would get the changed file, and then no version of it would suit all. The others are read and migrated in one
+        // visit, because the nodes cannot keep thousands open in between.
         _states.AddRange(states);
-        await ForEachAsync("Reading", states, ReadAsync, cancellation);
-        if (mode is MigrationMode.Apply or MigrationMode.Check)
+        var executes = mode is MigrationMode.Apply or MigrationMode.Check;
+        await ForEachAsync("Reading", executes ? [.. states.Take(ReadAheadCount)] : states, ReadAsync, cancellation);
+        if (executes)
         {
-            var title = mode == MigrationMode.Check ? "Checking" : "Migrating";
-            await ForEachAsync(title, states.FindAll(IsPending), MigrateAsync, cancellation);
+            await ForEachAsync(mode == MigrationMode.Check ? "Checking" : "Migrating", states, MigrateAsync, cancellation);
         }
     }
 
@@ -116,6 +123,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
         try
         {
             await using var connection = databases.Open(state.Name, DistDbConsistency.Strong);
+            connection.DefaultTimeout = Math.Min(connection.DefaultTimeout, ReadTimeoutS);
             if (BaselineNumber is { } number)
             {
                 state.HasSucceeded = await Baseline.RecordAsync(connection, folder, number, cancellation);
@@ -147,6 +155,11 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
 
     private async Task MigrateAsync(DatabaseState state, CancellationToken cancellation)
     {
+        if (state is { AppliedCount: null, Error: null, IsDropped: false })
+        {
+            await ReadAsync(state, cancellation);
+        }
+
         for (var failureCount = 0; IsPending(state); )
         {
             var position = state.AppliedCount!.Value;
@@ -183,9 +196,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
     private void Fail(DatabaseState state, string error, DistDbException? cause = null)
     {
         state.Error = error;
-        if (
-            (mode == MigrationMode.Apply && (!KeepsGoing || state.IsMismatch)) || (cause is not null && MatchingDatabases.AffectsAll(cause))
-        )
+        if ((mode == MigrationMode.Apply && !KeepsGoing) || (cause is not null && MatchingDatabases.AffectsAll(cause)))
         {
             _isStopped = true;
         }

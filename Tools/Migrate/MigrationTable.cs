@@ -13,7 +13,12 @@ internal static class MigrationTable
     /// <summary>The table's name.</summary>
     public const string Name = "distdb_migrations";
 
-    private const string RecordsSql = $"SELECT number, name, checksum FROM {Name}";
+    private const int RecordsMax = 10_000;
+
+    /// <summary>A tenant can put anything into the table, or replace it with a view. So this limits the rows and their values.</summary>
+    private static readonly string _recordsSql =
+        "SELECT * FROM (SELECT iif(typeof(number) = 'integer', number, ''), substr(name, 1, 300), substr(checksum, 1, 100) "
+        + $"FROM {Name} LIMIT {RecordsMax + 1})";
 
     /// <summary>SQLite's own tables are left out, because <c>ANALYZE</c> creates some of them only in large databases.</summary>
     private const string SchemaSql = $"""
@@ -90,7 +95,7 @@ internal static class MigrationTable
         List<SqlValue[]> rows;
         try
         {
-            rows = await QueryAsync(connection, withSchema ? $"{RecordsSql} UNION ALL {SchemaSql}" : RecordsSql, cancellation);
+            rows = await QueryAsync(connection, withSchema ? $"{_recordsSql} UNION ALL {SchemaSql}" : _recordsSql, cancellation);
         }
         catch (DistDbException e)
             when (e.Code == ErrorCodes.SqlError && e.Message.StartsWith($"no such table: {Name}", StringComparison.Ordinal))
@@ -98,7 +103,7 @@ internal static class MigrationTable
             rows = withSchema ? await QueryAsync(connection, SchemaSql, cancellation) : [];
         }
 
-        if (!rows.TrueForAll(IsValid))
+        if (!rows.TrueForAll(IsValid) || rows.Count(row => row[0].Kind == SqlValueKind.Integer) > RecordsMax)
         {
             throw new InvalidDataException($"The table {Name} has rows that are not records of migrations. Remove them.");
         }

@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Node.Commands;
 using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
@@ -45,7 +46,7 @@ internal sealed class ManyDatabasesShell(
             var failures = await PrintAsync(sql, names, cancellation);
             foreach (var same in failures.GroupBy(failure => failure.Error, failure => failure.Database))
             {
-                await errors.WriteLineAsync(ToolConsole.Printable($"distdb: {MatchingDatabases.Abbreviate([.. same])}: {same.Key}"));
+                await errors.WriteLineAsync(ToolConsole.Printable($"distdb: {NameList.Abbreviate([.. same])}: {same.Key}"));
             }
 
             if (failures.Count > 0)

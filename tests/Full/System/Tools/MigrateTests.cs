@@ -82,11 +82,29 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
         await _shops.CreateAsync("a");
         _shops.Write("1_t.sql", "CREATE TABLE t (b)");
 
-        (await _shops.MigrateAsync(Failure, "--keep-going", "--parallel", "1"))
+        (await _shops.MigrateAsync(Failure, "--parallel", "1"))
             .Should()
             .Match("1_t.sql has changed since it was applied.*\n  1 database: z\n2 databases: 1 pending, 1 refused.*");
 
         (await _shops.QueryAsync("SELECT count(*) FROM sqlite_master")).Should().Be("a,0 z,2");
+    }
+
+    [Theory]
+    [InlineData("UPDATE distdb_migrations SET checksum = 'x'", "has changed")]
+    [InlineData(
+        "DROP TABLE distdb_migrations; CREATE VIEW distdb_migrations(number, name, checksum) AS WITH n(i) AS "
+            + "(SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200000) SELECT i, format('%5000d', i), '' FROM n",
+        "not records"
+    )]
+    public async Task A_tenant_that_changes_its_records_fails_alone_with_keep_going(string change, string reason)
+    {
+        await _shops.CreateAsync("a", "b");
+        _shops.Write("1_t.sql", "CREATE TABLE t (a)");
+        await _shops.MigrateAsync(Success);
+        await _shops.ExecuteAsync("a", change);
+        _shops.Write("2_u.sql", "CREATE TABLE u (a)");
+
+        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Match($"*{reason}*\n  1 database: a\n*1 migrated*");
     }
 
     [Fact]
