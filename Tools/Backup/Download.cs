@@ -62,7 +62,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
                 Store(keys is null ? () => FileSync.Sync(file) : file.Flush);
             }
 
-            if ((isArchive ? await CheckArchiveAsync(plain, cancellation) : CheckDatabase(plain)) is { } problem)
+            if ((isArchive ? await CheckArchiveAsync(plain, cancellation) : CheckDatabase(plain, cancellation)) is { } problem)
             {
                 throw new ToolException(
                     $"The backup is damaged: {problem}. It was deleted. Get it from another node (--url), and check "
@@ -182,14 +182,15 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
     }
 
     /// <summary>Returns the damage that SQLite finds in a file, or null.</summary>
-    private static string? CheckDatabase(string path)
+    private static string? CheckDatabase(string path, CancellationToken cancellation)
     {
         try
         {
             using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
+            using var budget = new FileBudget(path, isLimited: true, cancellation);
 
             // Do not check index entries: the cluster may have computed them with another version of SQLite.
-            return IntegrityReport.Of(connection, checksIndexEntries: false).Damage is [] ? null : "SQLite found damage";
+            return IntegrityReport.Of(connection, checksIndexEntries: false, budget).Damage is [] ? null : "SQLite found damage";
         }
         catch (SqliteException e)
         {

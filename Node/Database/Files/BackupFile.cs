@@ -21,10 +21,17 @@ internal static class BackupFile
     /// <param name="description">The description to store in it.</param>
     /// <param name="extensions">The extensions that the database may use; null for none.</param>
     /// <exception cref="StorageFailedException">A file could not be read or written.</exception>
-    public static void Write(string copy, string path, BackupDescription description, SqliteExtensions? extensions = null)
+    public static void Write(
+        string copy,
+        string path,
+        BackupDescription description,
+        SqliteExtensions? extensions = null,
+        CancellationToken cancellation = default
+    )
     {
         try
         {
+            bool isCompacted;
             using (var connection = PlainSqlite.Open(copy, extensions: extensions))
             {
                 PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
@@ -46,7 +53,13 @@ internal static class BackupFile
                 }
 
                 PlainSqlite.Run(connection, "COMMIT");
-                CompactCopy.Write(connection, path);
+                isCompacted = CompactCopy.TryWrite(connection, path, mayKeepPages: true, cancellation);
+            }
+
+            if (!isCompacted)
+            {
+                DatabaseFile.Delete(path);
+                File.Move(copy, path);
             }
 
             DatabaseFile.Delete(copy);
@@ -59,6 +72,22 @@ internal static class BackupFile
                 e.SqliteExtendedErrorCode,
                 e.Message
             );
+        }
+    }
+
+    /// <summary>Marks a backup as that of a later entry, up to which its database has not changed.</summary>
+    /// <exception cref="IOException">The file could not be written.</exception>
+    public static void Advance(string path, long index, long timeMs)
+    {
+        try
+        {
+            using var connection = PlainSqlite.Open(path);
+            PlainSqlite.Run(connection, "PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF");
+            PlainSqlite.Run(connection, FormattableString.Invariant($"UPDATE {Table} SET applied_index = {index}, time_ms = {timeMs}"));
+        }
+        catch (SqliteException e)
+        {
+            throw new IOException(e.Message, e);
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using DistDb.Node.Database.Native;
+using DistDb.Node.Database.Statements;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;
@@ -28,9 +29,36 @@ internal static class CompactCopy
     /// <summary>Writes the copy. It is not synced, and cannot be used after an error.</summary>
     /// <param name="connection">A connection of <see cref="PlainSqlite"/>, with a rollback journal and without a transaction.</param>
     /// <param name="path">The file to create, or an empty one.</param>
+    /// <param name="mayKeepPages">Whether the file already has a database's page size and <c>auto_vacuum</c>. If SQLite cannot create its
+    /// schema again, or not in time, it then only loses its free pages: a backup must succeed whatever a tenant has defined.</param>
+    /// <returns>False in that case. The caller uses the original file, and deletes the incomplete copy.</returns>
     /// <exception cref="SqliteException">A file cannot be read or written.</exception>
     /// <exception cref="IOException">The same, or the disk is full.</exception>
-    public static void Write(SqliteConnection connection, string path)
+    public static bool TryWrite(SqliteConnection connection, string path, bool mayKeepPages, CancellationToken cancellation)
+    {
+        try
+        {
+            using var budget = new FileBudget(connection.DataSource, isLimited: mayKeepPages, cancellation);
+            if (budget.TryRun(connection, () => Compact(connection, path)))
+            {
+                return true;
+            }
+        }
+        catch (SqliteException e)
+            when (mayKeepPages && e.SqliteErrorCode is SqliteErrors.Error or SqliteErrors.TooBig or SQLitePCL.raw.SQLITE_CONSTRAINT)
+        {
+            // Neither damage nor a failure of the disk.
+        }
+
+        // Free pages may have deleted rows. Each step removes one, and SqliteCommand could stop after the first.
+        SqliteException.ThrowExceptionForRC(
+            SQLitePCL.raw.sqlite3_exec(connection.Handle, "PRAGMA main.incremental_vacuum"),
+            connection.Handle
+        );
+        return false;
+    }
+
+    private static void Compact(SqliteConnection connection, string path)
     {
         PlainSqlite.DeclareMissingFunctions(connection);
 

@@ -70,7 +70,7 @@ internal sealed class ImportedFile
     /// <param name="foreignKeys">Whether the database will enforce foreign keys, so that the file must not violate them.</param>
     /// <param name="extensions">The extensions that the database may use.</param>
     /// <param name="warnings">Receives the problems that do not prevent the import.</param>
-    /// <param name="cancellationToken">Cancels between two steps; the longest is SQLite's integrity check.</param>
+    /// <param name="cancellationToken">Cancels within a moment.</param>
     /// <returns>Why the file is rejected, or null.</returns>
     /// <exception cref="IOException">The disk failed, or is full.</exception>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
@@ -85,6 +85,7 @@ internal sealed class ImportedFile
     private Failure? Check(bool foreignKeys, CancellationToken cancellationToken)
     {
         var rewritten = _path + ".rewritten";
+        using var budget = new FileBudget(_path, isLimited: _backup is not null, cancellationToken);
         try
         {
             using (var connection = Open())
@@ -92,7 +93,7 @@ internal sealed class ImportedFile
                 PlainSqlite.Run(connection, "PRAGMA cell_size_check = ON");
 
                 // Another version of SQLite may have computed index entries differently. Recompute checks the constraints.
-                if (RefusalOfDamage(connection, checksIndexEntries: false) is { } damage)
+                if (RefusalOfDamage(connection, checksIndexEntries: false, budget) is { } damage)
                 {
                     return damage;
                 }
@@ -119,7 +120,7 @@ internal sealed class ImportedFile
                 }
             }
 
-            var violations = Recompute();
+            var violations = Recompute(budget);
             if (violations.Count > 0 && RefusalOfRows(string.Join(' ', violations.Take(ProblemsListedMax)), OtherValues) is { } violated)
             {
                 return violated;
@@ -129,7 +130,7 @@ internal sealed class ImportedFile
             using (var connection = Open())
             {
                 // An index that could not be recomputed has its old entries.
-                if (violations.Count == 0 && RefusalOfDamage(connection, checksIndexEntries: true) is { } damage)
+                if (violations.Count == 0 && RefusalOfDamage(connection, checksIndexEntries: true, budget) is { } damage)
                 {
                     return damage;
                 }
@@ -138,11 +139,24 @@ internal sealed class ImportedFile
             cancellationToken.ThrowIfCancellationRequested();
             using (var connection = Open())
             {
-                if (foreignKeys && RefusalOfForeignKeys(connection) is { } orphans)
+                Failure? orphans = null;
+                if (foreignKeys && budget.TryRun(connection, () => orphans = RefusalOfForeignKeys(connection)) && orphans is not null)
                 {
                     return orphans;
                 }
 
+                if (budget.IsSpent)
+                {
+                    _warnings.Add(
+                        "Not all rows and indexes were checked, probably because an expression in the schema needs too much time or memory. "
+                            + "If the backup is from another version of SQLite, simplify the expression, and run REINDEX."
+                    );
+                }
+
+                var mayKeepPages =
+                    _backup is not null
+                    && PlainSqlite.Texts(connection, "PRAGMA page_size")[0] == $"{PageBytes}"
+                    && PlainSqlite.Texts(connection, "PRAGMA auto_vacuum") is ["2"];
                 cancellationToken.ThrowIfCancellationRequested();
 
                 // This also removes free pages, which may contain anything.
@@ -150,7 +164,10 @@ internal sealed class ImportedFile
                 PlainSqlite.Run(connection, $"PRAGMA page_size = {PageBytes}");
                 PlainSqlite.Run(connection, "PRAGMA auto_vacuum = INCREMENTAL");
                 DatabaseFile.Delete(rewritten);
-                Rewrite(connection, rewritten);
+                if (!TryRewrite(connection, rewritten, mayKeepPages, cancellationToken))
+                {
+                    return null;
+                }
 
                 // SQLite silently omits objects that it does not recognize.
                 using var copy = PlainSqlite.Open(rewritten, extensions: _extensions);
@@ -195,12 +212,16 @@ internal sealed class ImportedFile
     }
 
     /// <summary>Rewrites the file, and syncs the copy while it grows. One sync of gigabytes would delay those of the log.</summary>
-    private static void Rewrite(SqliteConnection connection, string path)
+    private static bool TryRewrite(SqliteConnection connection, string path, bool mayKeepPages, CancellationToken cancellationToken)
     {
         File.WriteAllBytes(path, []);
         using var copy = HostSystem.Current.OpenForSync(path);
         var runtime = DiskAccount.RuntimeOf(path);
-        var rewriting = runtime.Run(() => CompactCopy.Write(connection, path));
+        var isRewritten = false;
+        var rewriting = runtime.Run(
+            () => isRewritten = CompactCopy.TryWrite(connection, path, mayKeepPages, cancellationToken),
+            CancellationToken.None
+        );
         try
         {
             while (!runtime.TryWait(rewriting, TimeSpan.FromMilliseconds(SyncIntervalMs)))
@@ -213,6 +234,8 @@ internal sealed class ImportedFile
             // Wait also after an error, because the caller closes the connection.
             runtime.Wait(rewriting);
         }
+
+        return isRewritten;
     }
 
     /// <summary>Opens an untrusted file that no other program uses.</summary>
@@ -233,8 +256,8 @@ internal sealed class ImportedFile
         }
     }
 
-    private Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries) =>
-        IntegrityReport.Of(connection, checksIndexEntries) switch
+    private Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries, FileBudget budget) =>
+        IntegrityReport.Of(connection, checksIndexEntries, budget) switch
         {
             { Damage: [_, ..] damage } => Refuse(
                 FailureCode.BadRequest,
@@ -252,7 +275,7 @@ internal sealed class ImportedFile
 
     /// <summary>Recomputes stored values, because the file may be from another version of SQLite with other results.</summary>
     /// <returns>The <see cref="RecomputeReport.Violations"/>.</returns>
-    private List<string> Recompute()
+    private List<string> Recompute(FileBudget budget)
     {
         using var connection = Connection.OpenWriter(_path, foreignKeys: false, extensions: _extensions);
         connection.OwnSchema = [];
@@ -262,10 +285,16 @@ internal sealed class ImportedFile
         connection.RunInternal("BEGIN");
 
         // An application may have filled a full-text index with other text than its content, so a rebuild needs a reason.
-        var report = new ComputedContent(connection).Recompute(
-            rebuildsFullText: _backup?.SqliteVersion != SqliteLibrary.Bundled.Version,
-            protectsValues: true
-        );
+        var (rebuildsFullText, report) = (_backup?.SqliteVersion != SqliteLibrary.Bundled.Version, new RecomputeReport());
+        if (
+            !budget.TryRun(connection.Limit, () =>
+                report = new ComputedContent(connection).Recompute(rebuildsFullText, protectsValues: true, budget.Ended)
+            )
+        )
+        {
+            return [];
+        }
+
         _warnings.AddRange(report.Warnings);
         connection.RunInternal("COMMIT");
         return report.Violations;

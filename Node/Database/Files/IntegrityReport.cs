@@ -13,8 +13,9 @@ internal sealed record IntegrityReport(List<string> Damage, List<string> Invalid
 
     /// <summary>Checks a file. The connection cannot use virtual tables afterwards.</summary>
     /// <param name="checksIndexEntries">Whether to recompute all index entries and compare them.</param>
+    /// <param name="budget">Ends the check early.</param>
     /// <exception cref="SqliteException">The file cannot be read.</exception>
-    public static IntegrityReport Of(SqliteConnection connection, bool checksIndexEntries)
+    public static IntegrityReport Of(SqliteConnection connection, bool checksIndexEntries, FileBudget budget)
     {
         VirtualTableModules.RemoveAll(SqliteLibrary.Bundled.Api, connection.Handle!.DangerousGetHandle());
         PlainSqlite.DeclareMissingFunctions(connection);
@@ -22,12 +23,15 @@ internal sealed record IntegrityReport(List<string> Damage, List<string> Invalid
         try
         {
             var check = $"PRAGMA {(checksIndexEntries ? "integrity_check" : "quick_check")}({LinesMax})";
-            foreach (var line in PlainSqlite.Read(connection, check, row => row.GetString(0)).Where(line => line != "ok").Distinct())
+            budget.TryRun(connection, () =>
             {
-                (IsAboutRules(line) ? report.InvalidRows : report.Damage).Add(line);
-            }
+                foreach (var line in PlainSqlite.Read(connection, check, row => row.GetString(0)).Where(line => line != "ok").Distinct())
+                {
+                    (IsAboutRules(line) ? report.InvalidRows : report.Damage).Add(line);
+                }
+            });
         }
-        catch (SqliteException e) when (e.SqliteErrorCode == SqliteErrors.Error)
+        catch (SqliteException e) when (e.SqliteErrorCode is SqliteErrors.Error or SqliteErrors.TooBig)
         {
             // SQLite checks all pages before it evaluates the first expression.
             report.InvalidRows.Add(e.Message.TrimEnd('.'));

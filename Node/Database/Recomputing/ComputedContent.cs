@@ -48,8 +48,9 @@ internal sealed class ComputedContent(Connection connection)
     /// <param name="rebuildsFullText">Whether full-text indexes are included.</param>
     /// <param name="protectsValues">Whether <see cref="StoredValues"/> checks the changes. Not for a log entry, which must have the
     /// same effect as in earlier releases.</param>
+    /// <param name="stop">Ends the search for views and triggers that do not compile.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public RecomputeReport Recompute(bool rebuildsFullText = true, bool protectsValues = false)
+    public RecomputeReport Recompute(bool rebuildsFullText = true, bool protectsValues = false, CancellationToken stop = default)
     {
         RecomputeReport report = new();
         var foreignKeys = connection.EnforcesForeignKeys;
@@ -82,7 +83,7 @@ internal sealed class ComputedContent(Connection connection)
         }
 
         // No client may ever have compiled them.
-        connection.Limit.Set(Timeout.InfiniteTimeSpan, CancellationToken.None, new());
+        connection.Limit.Set(Timeout.InfiniteTimeSpan, stop, new());
         report.Warnings.AddRange(FindBrokenObjects());
         connection.Limit.Clear();
         return report;
@@ -147,7 +148,7 @@ internal sealed class ComputedContent(Connection connection)
     private bool BeginNext()
     {
         connection.Limit.BeginStatement();
-        return true;
+        return !connection.Limit.IsCancelled;
     }
 
     private void Reindex(string name) => connection.RunInternal($"REINDEX main.{SqlName.Quote(name)}");

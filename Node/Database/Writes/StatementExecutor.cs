@@ -264,7 +264,14 @@ internal sealed class StatementExecutor(
         if (connection.Limit.IsBounded && prepared.Summary is { Operation: "CREATE TABLE" or "ALTER TABLE", Table: { } table })
         {
             // Verifications compile the table's generated columns without limits, so they must fit into them now.
-            _ = new SchemaCompiler(connection).FindReadError(table);
+            // ALTER TABLE accepts a column that depends on itself, but then the table cannot be read, nor its file compacted.
+            if (
+                new SchemaCompiler(connection).FindReadError(table) is { } error
+                && error.StartsWith("generated column loop", StringComparison.Ordinal)
+            )
+            {
+                failure ??= new(FailureCode.SqlError, error, SqliteErrors.Error);
+            }
         }
 
         if (connection.Limit.IsBounded && !freesSpace)
