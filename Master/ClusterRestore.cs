@@ -3,7 +3,6 @@ using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Transfers;
@@ -99,26 +98,14 @@ internal sealed partial class ClusterRestore(
         }
 
         LogRestoring(source.Location);
-        var (download, decrypted) = (Path.Combine(folder, "backup.tar"), Path.Combine(folder, "decrypted.tar"));
-        try
+        var extracted = await source.ExtractAsync(folder, only: null, withTokens: true, options.Keys, cancellationToken);
+        var report = await RollForwardAsync(extracted, cancellationToken);
+        var failures = report.Failures.ToList();
+        foreach (var warning in report.Warnings)
         {
-            var tar = await source.FetchAsync(download, null, cancellationToken);
-            tar = EncryptedFile.Decrypt(tar, decrypted, options.Keys, cancellationToken);
-            if (tar != download)
-            {
-                File.Delete(download);
-            }
-
-            await BackupReader.ExtractAsync(tar, folder, _ => true, cancellationToken);
-        }
-        catch (Exception e) when (e is InvalidDataException or IOException)
-        {
-            return source.DescribeFailure(e.Message);
+            LogArchiveWarning(warning);
         }
 
-        File.Delete(download);
-        File.Delete(decrypted);
-        var failures = (await RollForwardAsync(folder, cancellationToken)).ToList();
         List<BackupDescription> backups = [];
         foreach (var path in Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal))
         {
@@ -147,7 +134,7 @@ internal sealed partial class ClusterRestore(
             return failure.Detail;
         }
 
-        var point = PointInTime.Describe(backups[0].Index, backups[0].TimeMs);
+        var point = PointInTime.Describe(backups.Max(backup => backup.Index), backups.Max(backup => backup.TimeMs));
         LogRestored(backups.Count, point);
         if (tokens is null)
         {
@@ -165,13 +152,12 @@ internal sealed partial class ClusterRestore(
         return null;
     }
 
-    /// <summary>Returns the databases that failed. Their files are deleted.</summary>
-    private async Task<IReadOnlyList<(string Database, string Reason)>> RollForwardAsync(string folder, CancellationToken cancellationToken)
+    private async Task<PointInTimeReport> RollForwardAsync(ExtractedBackup backup, CancellationToken cancellationToken)
     {
-        var main = Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
+        var main = backup.Point;
         if (archive is null || Target.Index == main.Index)
         {
-            return [];
+            return backup.ReportUnchanged();
         }
 
         using var files = new ArchiveFiles(archive);
@@ -183,22 +169,7 @@ internal sealed partial class ClusterRestore(
             );
         }
 
-        var report = PointInTime.RollForward(
-            folder,
-            only: null,
-            [archive.Target],
-            Target,
-            local.Extensions,
-            options.Keys,
-            progress: null,
-            cancellationToken
-        );
-        foreach (var warning in report.Warnings)
-        {
-            LogArchiveWarning(warning);
-        }
-
-        return report.Failures;
+        return backup.RollForward([archive.Target], Target, local.Extensions, options.Keys, progress: null, cancellationToken);
     }
 
     private static BackupDescription Describe(string path) =>

@@ -275,14 +275,16 @@ internal static class NodeServices
     private static BackupSchedule CreateBackupSchedule(BackupScheduleOptions options, LogArchiveOptions? archive, IServiceProvider provider)
     {
         var node = provider.GetRequiredService<ClusterNode>();
+        IBackupTarget target = ObjectLocation.TryParse(options.Target) is { } location
+            ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System), options.Keys)
+            : new BackupFolder(options.Target, options.Keys);
         return new(
             options,
-            ObjectLocation.TryParse(options.Target) is { } location
-                ? new BackupBucket(location, $"node-{node.Id}", () => ObjectStore.Open(location, TimeProvider.System), options.Keys)
-                : new BackupFolder(options.Target, options.Keys),
+            target,
+            new(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path),
             () => node.Topology.ClusterId,
             () => node.Readiness.IsReady,
-            (folder, token) => BackupWriter.CollectAsync(node.Backups, isStrong: true, folder, token),
+            token => node.Backups.PinAsync(name: null, isStrong: true, token),
             node.TransferFolder.Path,
             TimeProvider.System,
             provider.GetRequiredService<ILogger<BackupSchedule>>()

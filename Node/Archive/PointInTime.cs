@@ -62,8 +62,10 @@ internal static class PointInTime
     /// that were dropped. If one of all databases cannot be rolled forward, its file is deleted too, and the others continue.
     /// A <see cref="TokenFile"/> in the folder is rolled forward too.
     /// </summary>
-    /// <param name="folder">The backups, each as <c>&lt;database&gt;.db</c>; all of one log entry, and including <c>main</c>.</param>
+    /// <param name="folder">The backups, each as <c>&lt;database&gt;.db</c>.</param>
+    /// <param name="main">Their entry. A database whose last backups have failed has an earlier one.</param>
     /// <param name="only">The only database to roll forward, or null for all. It is an error if it was dropped.</param>
+    /// <param name="isLost">Selects the databases whose files are lacking. They must not be taken for new, empty ones.</param>
     /// <param name="archives">The log archives; folders, or locations in object stores.</param>
     /// <param name="target">The point in time.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
@@ -75,7 +77,9 @@ internal static class PointInTime
     /// <exception cref="InvalidDataException">The <see cref="TokenFile"/> is invalid.</exception>
     internal static PointInTimeReport RollForward(
         string folder,
+        BackupDescription main,
         string? only,
+        Func<string, bool> isLost,
         IReadOnlyList<string> archives,
         PointInTimeTarget target,
         SqliteExtensions extensions,
@@ -84,13 +88,12 @@ internal static class PointInTime
         CancellationToken cancellationToken
     )
     {
-        var main = ReadBackup(DatabaseFile.PathIn(folder, DatabaseName.Main.Value));
         RequireEarlier(main, target);
         var draft = Path.Combine(folder, "draft");
         var work = NewFolderBeside(draft);
         using var downloads = new ArchiveDownloads(work, keys);
         using var spool = new EntrySpool(Path.Combine(work, "entries"));
-        var log = ArchivedLog.Open(archives, main.ClusterId!.Value, downloads);
+        var log = ArchivedLog.Open(archives, main.ClusterId ?? throw new PointInTimeException("The backup names no cluster."), downloads);
         var plan = ArchivePlan.Make(log, main, target, Includes, spool, TokenFile.Read(folder), cancellationToken);
         if (plan.Tokens is { } tokens)
         {
@@ -100,7 +103,17 @@ internal static class PointInTime
         foreach (var (name, foreignKeys) in plan.Added.Where(a => Includes(a.Key) && !File.Exists(DatabaseFile.PathIn(folder, a.Key))))
         {
             // A new database starts from an empty backup.
-            BackupFile.Write(draft, DatabaseFile.PathIn(folder, name), main with { Database = name, ForeignKeys = foreignKeys });
+            BackupFile.Write(
+                draft,
+                DatabaseFile.PathIn(folder, name),
+                main with
+                {
+                    Database = name,
+                    ForeignKeys = foreignKeys,
+                },
+                extensions,
+                cancellationToken
+            );
         }
 
         foreach (var name in plan.Dropped.Where(name => name != only))
@@ -116,7 +129,20 @@ internal static class PointInTime
         {
             try
             {
-                results.Add(Rebuild(path, log, plan, draft, extensions, Report, cancellationToken));
+                var start = ReadBackup(path);
+                using var own = start.Index < main.Index ? new EntrySpool(Path.Combine(work, $"entries-{number}")) : null;
+                var entries = own is null
+                    ? plan
+                    : ArchivePlan.Make(
+                        log,
+                        start,
+                        PointInTimeTarget.At(plan.Index),
+                        name => name == start.Database,
+                        own,
+                        tokens: null,
+                        cancellationToken
+                    );
+                results.Add(Rebuild(path, log, entries, draft, extensions, Report, cancellationToken));
                 FileRemoval.Replace(draft, path);
             }
             catch (PointInTimeException e) when (only is null && !IsOfMachine(e.InnerException))
@@ -130,7 +156,7 @@ internal static class PointInTime
 
         return new(results, [.. log.Warnings]) { Failures = failures };
 
-        bool Includes(string name) => only is null || name == only;
+        bool Includes(string name) => name == (only ?? name) && !isLost(name);
     }
 
     /// <summary>Whether a failure is not caused by the database, so that another attempt may restore it.</summary>
@@ -189,7 +215,18 @@ internal static class PointInTime
             }
 
             var made = Path.Combine(folder, "made");
-            BackupFile.Write(path, made, backup with { Index = plan.Index, TimeMs = plan.TimeMs, ForeignKeys = foreignKeys }, extensions);
+            BackupFile.Write(
+                path,
+                made,
+                backup with
+                {
+                    Index = plan.Index,
+                    TimeMs = plan.TimeMs,
+                    ForeignKeys = foreignKeys,
+                },
+                extensions,
+                cancellationToken
+            );
             DurableFile.Flush(made);
             File.Move(made, outputPath);
             return new(

@@ -22,12 +22,13 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
     private static readonly TimeSpan _outageMax = TimeSpan.FromMinutes(10);
 
     private ObjectStore? _store;
+    private object? _opening;
     private StoreFeatures? _features;
     private ObjectLock? _lock;
 
     public string Name => location.ToString();
 
-    private ObjectStore Store => _store ??= open();
+    private ObjectStore Store => LazyInitializer.EnsureInitialized(ref _store, ref _opening, open);
 
     /// <summary>Checks once that the store can be used.</summary>
     public async Task PrepareAsync(CancellationToken cancellationToken)
@@ -54,21 +55,32 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
         return await _lock.TryEnterAsync(cancellationToken);
     }
 
-    public async Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken)
+    public async Task<IEnumerable<string>> ListObjectsAsync(CancellationToken cancellationToken) =>
+        await Store.ListAsync(BackupObject.Folder, cancellationToken);
+
+    public async Task<long> WriteAsync(string name, long bytes, Func<Stream, Task> write, CancellationToken cancellationToken)
     {
-        await using var upload = Store.BeginUpload(name.ToString(), archive.Bytes, _outageMax);
-        await EncryptedFile.WriteAsync(upload, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken);
-        return (location.Describe(name.ToString()), await upload.CompleteAsync(cancellationToken));
+        await using var upload = Store.BeginUpload(name, bytes, _outageMax);
+        await EncryptedFile.WriteAsync(upload, keys, write, cancellationToken);
+        return await upload.CompleteAsync(cancellationToken);
     }
 
-    public async Task DeleteAsync(IEnumerable<BackupName> backups, CancellationToken cancellationToken)
+    public async Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken)
     {
-        foreach (var backup in backups)
+        if (await Store.FindAsync(name, cancellationToken) is not { } found)
         {
-            await Store.DeleteAsync(backup.ToString(), cancellationToken);
+            return null;
         }
 
+        await new ObjectDownload(Store, name, found).SaveAsync(download, onProgress: null, cancellationToken);
+        return download;
+    }
+
+    public async Task DeleteAsync(IEnumerable<string> names, CancellationToken cancellationToken)
+    {
+        await Parallel.ForEachAsync(names, BackupObject.Transfers(cancellationToken), (name, token) => new(Store.DeleteAsync(name, token)));
         await Store.AbortUploadsAsync(BackupName.Start, _uploadAgeMax, cancellationToken);
+        await Store.AbortUploadsAsync(BackupObject.Folder + BackupName.Start, _uploadAgeMax, cancellationToken);
     }
 
     public void Dispose() => _store?.Dispose();

@@ -22,6 +22,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
     public Task PrepareAsync(CancellationToken cancellationToken)
     {
         PrivateFiles.CreateFolder(Name);
+        PrivateFiles.CreateFolder(PathOf(BackupObject.Folder));
         return Task.CompletedTask;
     }
 
@@ -31,9 +32,10 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
     {
         try
         {
-            return Task.FromResult<IAsyncDisposable?>(
-                new FileStream(PathOf(LockName), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None)
-            );
+            var locked = new FileStream(PathOf(LockName), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+
+            // The folder may be on the node's disk.
+            return Task.FromResult<IAsyncDisposable?>(new Turn(locked, DiskAccount.Open(Name, "the backups", NodeRuntime.Machine)));
         }
         catch (IOException e) when (e.HResult is WouldBlockOnLinux or WouldBlockOnMacOS or SharingViolationOnWindows)
         {
@@ -41,27 +43,39 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         }
     }
 
-    public async Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken)
-    {
-        var target = PathOf(name.ToString());
-        var draft = target + DraftSuffix;
-        long bytes;
+    public Task<IEnumerable<string>> ListObjectsAsync(CancellationToken cancellationToken) => Task.FromResult(Files(BackupObject.Folder));
 
-        // The folder may be on the node's disk.
-        using var disk = DiskAccount.Open(Name, "the backups", NodeRuntime.Machine);
+    public Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken)
+    {
         try
         {
-            disk.Require(archive.Bytes);
+            // File.Exists would also take a failure of the disk for a missing file.
+            File.OpenHandle(PathOf(name)).Dispose();
+            return Task.FromResult<string?>(PathOf(name));
+        }
+        catch (FileNotFoundException)
+        {
+            return Task.FromResult<string?>(null);
+        }
+    }
+
+    public async Task<long> WriteAsync(string name, long bytes, Func<Stream, Task> write, CancellationToken cancellationToken)
+    {
+        var target = PathOf(name);
+        var draft = target + DraftSuffix;
+        try
+        {
+            DiskAccount.Of(draft).Require(bytes);
             var file = new CountedFile(draft);
             await using (file)
             {
-                await EncryptedFile.WriteAsync(file, keys, stream => archive.WriteToAsync(stream, cancellationToken), cancellationToken);
+                await EncryptedFile.WriteAsync(file, keys, write, cancellationToken);
                 FileSync.Sync(file);
                 bytes = file.Length;
             }
 
             FileRemoval.Replace(draft, target);
-            FolderSync.Flush(Name);
+            FolderSync.Flush(Path.GetDirectoryName(target)!);
         }
         catch
         {
@@ -69,22 +83,36 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
             throw;
         }
 
-        return (target, bytes);
+        return bytes;
     }
 
-    public Task DeleteAsync(IEnumerable<BackupName> backups, CancellationToken cancellationToken)
+    public Task DeleteAsync(IEnumerable<string> names, CancellationToken cancellationToken)
     {
-        var drafts = Files()
-            .Where(f => f.EndsWith(DraftSuffix, StringComparison.Ordinal) && BackupName.TryParse(f[..^DraftSuffix.Length]) is not null);
-        foreach (var name in drafts.Concat(backups.Select(b => b.ToString())).ToList())
+        foreach (var name in Files().Concat(Files(BackupObject.Folder)).Where(IsDraft).Concat(names).ToList())
         {
             File.Delete(PathOf(name));
         }
 
+        // After a power failure, no deleted list may return without the objects that are deleted next.
+        FolderSync.Flush(Name);
         return Task.CompletedTask;
+
+        static bool IsDraft(string file) =>
+            file.EndsWith(DraftSuffix, StringComparison.Ordinal)
+            && file[..^DraftSuffix.Length] is var name
+            && (BackupName.TryParse(name) ?? BackupObject.OriginOf(name)) is not null;
     }
 
-    private IEnumerable<string> Files() => Directory.GetFiles(Name).Select(f => Path.GetFileName(f));
+    private IEnumerable<string> Files(string folder = "") => Directory.GetFiles(PathOf(folder)).Select(f => folder + Path.GetFileName(f));
 
     private string PathOf(string name) => Path.Combine(Name, name);
+
+    private sealed class Turn(FileStream locked, IDisposable disk) : IAsyncDisposable
+    {
+        public ValueTask DisposeAsync()
+        {
+            disk.Dispose();
+            return locked.DisposeAsync();
+        }
+    }
 }

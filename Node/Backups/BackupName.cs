@@ -6,7 +6,7 @@ namespace DistDb.Node.Backups;
 
 /// <summary>
 /// The name of a backup of all databases: <c>distdb-&lt;time of the backup&gt;-&lt;cluster&gt;-&lt;log index&gt;.tar</c>, such as
-/// <c>distdb-20261128T155914Z-5f1c07d2-4711.tar</c>.
+/// <c>distdb-20261128T155914Z-5f1c07d2-4711.tar</c>. That of a <see cref="BackupList"/> ends with <c>.list</c>.
 /// </summary>
 /// <param name="MadeAt">The time of the backup, in seconds.</param>
 /// <param name="Index">The last log entry included.</param>
@@ -18,6 +18,9 @@ internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, str
 
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
     private const int ClusterDigits = 8;
+
+    /// <summary>Whether it is a <see cref="BackupList"/>, and not a tar archive.</summary>
+    public bool IsList { get; init; }
 
     /// <summary>The name of a backup, with the time of its last entry.</summary>
     public static BackupName Of(BackupDescription backup) =>
@@ -59,12 +62,15 @@ internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, str
                 long.Parse(match.Groups["index"].Value, CultureInfo.InvariantCulture),
                 match.Groups["cluster"] is { Success: true } cluster ? cluster.Value : null
             )
+            {
+                IsList = match.Groups["list"].Success,
+            }
             : null;
 
     /// <summary>Whether the name shows that this cluster did not make the backup, so that its log cannot roll it forward.</summary>
     public bool IsOfOtherCluster(Guid clusterId) => !clusterId.ToString("n").StartsWith(Cluster ?? "", StringComparison.Ordinal);
 
-    public override string ToString() => Format(Start, "tar");
+    public override string ToString() => Format(Start, IsList ? "list" : "tar");
 
     private string Format(string start, string extension) =>
         string.Create(
@@ -75,7 +81,7 @@ internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, str
 
     // An index without leading zeros, so that each backup has only one name.
     [GeneratedRegex(
-        @"^distdb-(?<time>[0-9]{8}T[0-9]{6}Z)-((?<cluster>[0-9a-f]{8})-)?(?<index>0|[1-9][0-9]{0,17})\.tar$",
+        @"^distdb-(?<time>[0-9]{8}T[0-9]{6}Z)-((?<cluster>[0-9a-f]{8})-)?(?<index>0|[1-9][0-9]{0,17})\.(tar|(?<list>list))$",
         RegexOptions.CultureInvariant
     )]
     private static partial Regex Names();

@@ -77,7 +77,7 @@ internal static class BackupReader
             sums.Add(NameOf(line[66..]), Convert.FromHexString(line[..64]));
         }
 
-        return sums.ContainsKey(DatabaseName.Main.Value) ? sums : throw new InvalidDataException($"\"{DatabaseName.Main}\" is missing.");
+        return sums.Keys.Any(name => name != TokenFile.Name) ? sums : throw new InvalidDataException("it has no database.");
     }
 
     /// <summary>Copies a stream, and returns its SHA-256.</summary>

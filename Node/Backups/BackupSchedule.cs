@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication.Status;
+using DistDb.Node.Replication.Transfers;
 
 namespace DistDb.Node.Backups;
 
@@ -11,17 +12,19 @@ namespace DistDb.Node.Backups;
 /// </summary>
 /// <param name="options">The interval and the backups to keep.</param>
 /// <param name="target">Where to store the backups; disposed with this object.</param>
+/// <param name="store">Writes to that target.</param>
 /// <param name="clusterId">The cluster's id; empty until the node knows it.</param>
 /// <param name="isReady">Whether the node is ready, so that its data is worth a backup.</param>
-/// <param name="collect">Creates backups of all databases in a folder, like <see cref="BackupWriter.CollectAsync"/>.</param>
+/// <param name="pin">Takes a snapshot of all databases, like <see cref="DatabaseBackups.PinAsync"/>.</param>
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
 /// <param name="logger">Logs backups and failures.</param>
 internal sealed partial class BackupSchedule(
     BackupScheduleOptions options,
     IBackupTarget target,
+    BackupStore store,
     Func<Guid> clusterId,
     Func<bool> isReady,
-    Func<string, CancellationToken, Task<(BackupWriter? Archive, Failure? Failure)>> collect,
+    Func<CancellationToken, Task<(IBackupSnapshot? Snapshot, Failure? Failure)>> pin,
     string workFolder,
     TimeProvider time,
     ILogger<BackupSchedule> logger
@@ -44,6 +47,10 @@ internal sealed partial class BackupSchedule(
     private volatile FailureStatus? _lastFailure;
     private long _nextAtMs;
 
+    // The cluster's best list in the target, whichever node has made it. Its content is null if it cannot be read.
+    private (BackupName? Name, BackupList? Content) _list;
+    private volatile FailureStatus? _gaps;
+
     /// <summary>Whether the cluster waits for its first data, without which no backup is made.</summary>
     public Func<bool> AwaitsRestore { get; init; } = () => false;
 
@@ -58,8 +65,8 @@ internal sealed partial class BackupSchedule(
     /// <summary>The settings.</summary>
     public BackupScheduleOptions Options => options;
 
-    /// <summary>The last failure since the node's start, or null. Thread safe.</summary>
-    public FailureStatus? LastFailure => _lastFailure;
+    /// <summary>The last failure since the node's start, or the databases that the newest backup lacks; or null. Thread safe.</summary>
+    public FailureStatus? LastFailure => _lastFailure is { IsResolved: false } failure ? failure : _gaps ?? _lastFailure;
 
     /// <summary>The time of the next attempt; in the past during one, and null before the first. Thread safe.</summary>
     public DateTimeOffset? NextAt => Volatile.Read(ref _nextAtMs) is > 0 and var ms ? DateTimeOffset.FromUnixTimeMilliseconds(ms) : null;
@@ -125,6 +132,7 @@ internal sealed partial class BackupSchedule(
         }
     }
 
+    /// <summary>Returns the time from which the interval counts; null if the cluster has no backup.</summary>
     private async Task<DateTimeOffset?> FindNewestAsync(CancellationToken cancellationToken)
     {
         var backups = await target.ListAsync(cancellationToken);
@@ -135,7 +143,36 @@ internal sealed partial class BackupSchedule(
             _lastFailure = FailureStatus.Resolve(_lastFailure);
         }
 
-        return NewestAt;
+        await ReadListAsync([.. backups.Where(b => b.IsList && !b.IsOfOtherCluster(clusterId()))], cancellationToken);
+
+        // After a repair, the next backup is due at once. It only needs another second for its name.
+        var isDoubted = _list.Content?.Databases.Any(store.IsDoubted) == true;
+        return isDoubted ? NewestAt - options.Interval + TimeSpan.FromSeconds(1) : NewestAt;
+    }
+
+    /// <summary>Reads the newest list that can be read. An older one still has the last good object of a database that fails.</summary>
+    private async Task ReadListAsync(List<BackupName> lists, CancellationToken cancellationToken)
+    {
+        if (lists.LastOrDefault() == _list.Name)
+        {
+            return;
+        }
+
+        BackupList? content = null;
+        for (var i = lists.Count - 1; i >= 0 && content is null; i--)
+        {
+            try
+            {
+                content = await store.ReadAsync(lists[i], isTrusted: true, cancellationToken);
+            }
+            catch (InvalidDataException e)
+            {
+                LogListUnused(e.Message);
+            }
+        }
+
+        _list = (lists.LastOrDefault(), content);
+        _gaps = content?.DescribeGaps() is { } gaps ? new(lists[^1].MadeAt, gaps, IsResolved: false) : null;
     }
 
     private DateTimeOffset NextAfter(DateTimeOffset? newest)
@@ -173,15 +210,16 @@ internal sealed partial class BackupSchedule(
             }
 
             Directory.CreateDirectory(folder);
-            var (archive, failure) = await collect(folder, cancellationToken);
-            if (archive is null)
+            var (snapshot, failure) = await pin(cancellationToken);
+            using var pinned = snapshot;
+            if (snapshot is null)
             {
                 ReportFailure(failure!.Detail);
                 return false;
             }
 
             // A restore relies on the name's time, so it must not be before the last entry's, even if this node's clock is slow.
-            var name = BackupName.Of(archive.Databases[0]);
+            var name = BackupName.Of(snapshot.Databases[0].Backup) with { IsList = !snapshot.IsBeforeUpgrade };
             name = time.GetUtcNow() is var now && now > name.MadeAt ? name with { MadeAt = now } : name;
             var existing = await target.ListAsync(cancellationToken);
             if (existing.LastOrDefault(b => b.Cluster is not null && b.Cluster == name.Cluster) is { } best && best.Index > name.Index)
@@ -193,10 +231,16 @@ internal sealed partial class BackupSchedule(
                 return false;
             }
 
-            var (path, bytes) = await target.WriteAsync(archive, name, cancellationToken);
+            // A node of version 0.4 would not see a list, and would delete the archived log that it needs.
+            var (list, bytes) = name.IsList
+                ? await store.WriteListAsync(snapshot, name, _list.Content, folder, cancellationToken)
+                : (null, await store.WriteArchiveAsync(snapshot, name, folder, cancellationToken));
             Volatile.Write(ref _newest, name);
             _lastFailure = FailureStatus.Resolve(_lastFailure);
-            LogMade(archive.Databases.Count, path, bytes, archive.Index);
+            var failed = list?.Databases.Where(database => database.Gap is not null).ToList() ?? [];
+            failed.ForEach(database => LogGap(database.Name, database.Gap!.Reason.TrimEnd('.')));
+            var path = BackupSource.LocationIn(target.Name, name);
+            LogMade(snapshot.Databases.Count - failed.Count, path, bytes, name.Index);
             await DeleteOldAsync(name.Cluster, cancellationToken);
             return true;
         }
@@ -251,12 +295,18 @@ internal sealed partial class BackupSchedule(
                     .Contains
             );
             var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
-            var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest);
-            await target.DeleteAsync(expired, cancellationToken);
+            var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest).ToList();
+            await target.DeleteAsync(expired.Select(b => $"{b}"), cancellationToken);
+            var neededAfter = await store.PruneAsync(cluster, cancellationToken);
             if (PruneArchive is not null && backups.Count > 1)
             {
                 // Count the backups that were just deleted, too: a file that was being imported during a backup needs earlier entries.
-                await PruneArchive(backups.Min(b => b.Index), cancellationToken);
+                await PruneArchive(Math.Min(neededAfter, backups.Min(b => b.Index)), cancellationToken);
+            }
+
+            foreach (var other in expired.Select(b => b.Cluster).Except([cluster]))
+            {
+                _ = await store.PruneAsync(other, cancellationToken);
             }
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
@@ -268,7 +318,7 @@ internal sealed partial class BackupSchedule(
     [LoggerMessage(
         EventId = 801,
         Level = LogLevel.Information,
-        Message = "Backed up {Count} databases to {Path}: {Bytes} bytes, as of entry {Index}."
+        Message = "Backed up {Count} databases to {Path}: {Bytes} bytes stored, as of entry {Index}."
     )]
     private partial void LogMade(int count, string path, long bytes, long index);
 
@@ -293,4 +343,14 @@ internal sealed partial class BackupSchedule(
         Message = "Temporary backup files in {Folder} could not be deleted: {Reason}. They will be deleted at the next start of the node."
     )]
     private partial void LogWorkNotDeleted(string folder, string reason);
+
+    [LoggerMessage(
+        EventId = 806,
+        Level = LogLevel.Warning,
+        Message = "The database {Database} was not backed up: {Reason}. Its last good backup and the archive since then are kept."
+    )]
+    private partial void LogGap(string database, string reason);
+
+    [LoggerMessage(EventId = 807, Level = LogLevel.Warning, Message = "The next backup cannot use the objects of an earlier one: {Reason}")]
+    private partial void LogListUnused(string reason);
 }

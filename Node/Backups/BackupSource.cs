@@ -1,6 +1,7 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
 using DistDb.Node.Platform;
 
@@ -31,7 +32,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
 
         if (BackupName.Find(names) is not [var oldest, ..] all)
         {
-            throw new FileNotFoundException($"There is no backup (distdb-*.tar) in {from}.");
+            throw new FileNotFoundException($"There is no backup (distdb-*.list or distdb-*.tar) in {from}.");
         }
 
         // The time in a name is rounded down to a second. An index means an entry of the newest cluster.
@@ -83,6 +84,56 @@ internal sealed record BackupSource(string Location, string? Older = null)
         await ObjectDownload.SaveAsync(bucket, location.Prefix, path, progress, cancellation);
         return path;
     }
+
+    /// <summary>Downloads and decrypts the backup, and saves some of its content in a folder.</summary>
+    /// <inheritdoc cref="ExtractedBackup.OfAsync" path="/param"/>
+    /// <exception cref="InvalidDataException">That failed; the message names the backup.</exception>
+    public async Task<ExtractedBackup> ExtractAsync(
+        string folder,
+        string? only,
+        bool withTokens,
+        BackupKeys? keys,
+        CancellationToken cancellation
+    )
+    {
+        var (download, decrypted) = (Path.Combine(folder, "download"), Path.Combine(folder, "decrypted"));
+        try
+        {
+            var path = await FetchAsync(
+                download,
+                (arrived, total) => ImportedFile.RequireRoom(folder, total ?? arrived, arrived),
+                cancellation
+            );
+            ImportedFile.RequireRoom(folder, new FileInfo(path).Length, path == download ? new FileInfo(path).Length : 0);
+            path = await Task.Run(() => EncryptedFile.Decrypt(path, decrypted, keys, cancellation), cancellation);
+            if (path != download)
+            {
+                File.Delete(download);
+            }
+
+            return await ExtractedBackup.OfAsync(this, path, folder, only, withTokens, keys, cancellation);
+        }
+        catch (Exception e) when (e is InvalidDataException or IOException)
+        {
+            throw new InvalidDataException(DescribeFailure(e.Message), e);
+        }
+        finally
+        {
+            File.Delete(download);
+            File.Delete(decrypted);
+        }
+    }
+
+    /// <summary>Opens the backup's folder, to read its objects. The caller disposes the result if it is disposable.</summary>
+    public IBackupTarget OpenFolder() =>
+        ObjectLocation.IsLocation(Location) && ObjectLocation.TryParse(Location[..Location.TrimEnd('/').LastIndexOf('/')]) is { } folder
+            ? new BackupBucket(folder, node: "", () => ObjectStore.Open(folder, TimeProvider.System))
+            : new BackupFolder(Path.GetDirectoryName(Path.GetFullPath(Location))!);
+
+    /// <summary>Whether the backup is still there.</summary>
+    /// <exception cref="IOException">The store failed.</exception>
+    public async Task<bool> ExistsAsync(CancellationToken cancellation) =>
+        ObjectLocation.IsLocation(Location) ? await ListAsync(Location, cancellation) is null : File.Exists(Location);
 
     /// <summary>Explains that the backup cannot be used. The older one is only named, because it lacks the latest writes.</summary>
     /// <param name="reason">Why, as a sentence.</param>

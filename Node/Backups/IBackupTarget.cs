@@ -20,11 +20,20 @@ internal interface IBackupTarget
     /// </summary>
     Task<IAsyncDisposable?> TryEnterAsync(CancellationToken cancellationToken);
 
-    /// <summary>Writes a backup, which becomes visible only when it is complete and stored safely.</summary>
-    /// <param name="cancellationToken">Cancels the operation and deletes what was written.</param>
-    /// <returns>The backup's path or URL, and its size.</returns>
-    Task<(string Path, long Bytes)> WriteAsync(BackupWriter archive, BackupName name, CancellationToken cancellationToken);
+    /// <summary>The names of all objects of lists, each beginning with <see cref="BackupObject.Folder"/>.</summary>
+    Task<IEnumerable<string>> ListObjectsAsync(CancellationToken cancellationToken);
 
-    /// <summary>Deletes backups, and what is left of unfinished ones of processes that crashed.</summary>
-    Task DeleteAsync(IEnumerable<BackupName> backups, CancellationToken cancellationToken);
+    /// <summary>Writes a backup or an object, which becomes visible only when it is complete and stored safely. Thread safe.</summary>
+    /// <param name="bytes">Its approximate size.</param>
+    /// <param name="write">Writes its content, which is encrypted if the target has keys.</param>
+    /// <param name="cancellationToken">Cancels the operation and deletes what was written.</param>
+    /// <returns>Its stored size.</returns>
+    Task<long> WriteAsync(string name, long bytes, Func<Stream, Task> write, CancellationToken cancellationToken);
+
+    /// <summary>Returns the path of a local file with a backup or an object as it is stored; null if there is none. Thread safe.</summary>
+    /// <param name="download">A new file, which is used if the target is remote.</param>
+    Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken);
+
+    /// <summary>Deletes backups or objects, and what is left of unfinished ones of processes that crashed.</summary>
+    Task DeleteAsync(IEnumerable<string> names, CancellationToken cancellationToken);
 }

@@ -4,7 +4,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
-using DistDb.Node.Encryption;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
@@ -41,6 +40,7 @@ internal sealed class StoredBackups(
     /// <summary>Saves one database of a backup in a folder, as <c>&lt;database&gt;.db</c>.</summary>
     /// <param name="backup">The backup's name; null for the newest one, or the newest before <paramref name="at"/>.</param>
     /// <param name="at">The point to roll it forward to, like <c>--at</c>; null for none.</param>
+    /// <param name="withTokens">Whether the folder also gets the <see cref="TokenFile"/> of that point.</param>
     /// <param name="folder">An empty folder.</param>
     /// <param name="warnings">Receives what the client should know about the result.</param>
     /// <returns>The reason for a failure, or null.</returns>
@@ -48,6 +48,7 @@ internal sealed class StoredBackups(
         string? backup,
         string? at,
         string database,
+        bool withTokens,
         string folder,
         List<string> warnings,
         CancellationToken cancellation
@@ -70,7 +71,7 @@ internal sealed class StoredBackups(
             var option = schedule is null ? "--backup-to" : "--archive";
             return Refuse(
                 FailureCode.Conflict,
-                $"The master, node {topology.Self}, was started without {option}. Add it, or use distdb restore"
+                $"The master, node {topology.Self}, was started without {option}. Add it, or use distdb restore --from"
             );
         }
 
@@ -79,8 +80,9 @@ internal sealed class StoredBackups(
             var source = name is null
                 ? await BackupSource.FindAsync(schedule.Target, target ?? PointInTimeTarget.Last, folder, cancellation)
                 : new(BackupSource.LocationIn(schedule.Target, name));
-            var listed = await FetchAsync(source, database, folder, cancellation);
-            if (target is { } point && await RollForwardAsync(point, database, folder, warnings, cancellation) is { } failure)
+            var extracted = await source.ExtractAsync(folder, database, withTokens, schedule.Keys, cancellation);
+            warnings.AddRange(target is null ? extracted.ReportUnchanged().Warnings : []);
+            if (target is { } point && await RollForwardAsync(point, extracted, warnings, cancellation) is { } failure)
             {
                 return failure;
             }
@@ -91,7 +93,7 @@ internal sealed class StoredBackups(
                     FailureCode.NoSuchDatabase,
                     $"{source.Location} does not contain the database \"{database}\""
                         + (target is null ? "" : $", nor was it created until {target}")
-                        + $". It contains: {string.Join(", ", listed)}"
+                        + $". It contains: {NameList.Abbreviate(extracted.Names)}"
                 );
         }
         catch (Exception e)
@@ -103,46 +105,9 @@ internal sealed class StoredBackups(
 
     private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason.TrimEnd('.')}. Nothing was restored.");
 
-    /// <summary>Saves the database and <c>main</c>, from whose entry a later database is rolled forward. Returns all names.</summary>
-    private async Task<IReadOnlyList<string>> FetchAsync(
-        BackupSource source,
-        string database,
-        string folder,
-        CancellationToken cancellation
-    )
-    {
-        var (download, decrypted) = (Path.Combine(folder, "backup.tar"), Path.Combine(folder, "decrypted.tar"));
-        try
-        {
-            var tar = await source.FetchAsync(
-                download,
-                (arrived, total) => ImportedFile.RequireRoom(folder, total ?? arrived, arrived),
-                cancellation
-            );
-            ImportedFile.RequireRoom(folder, new FileInfo(tar).Length, tar == download ? new FileInfo(tar).Length : 0);
-            tar = await Task.Run(() => EncryptedFile.Decrypt(tar, decrypted, schedule!.Keys, cancellation), cancellation);
-            if (tar != download)
-            {
-                File.Delete(download);
-            }
-
-            return await BackupReader.ExtractAsync(tar, folder, name => name == database || name == DatabaseName.Main.Value, cancellation);
-        }
-        catch (Exception e) when (e is InvalidDataException or IOException)
-        {
-            throw new InvalidDataException(source.DescribeFailure(e.Message), e);
-        }
-        finally
-        {
-            File.Delete(download);
-            File.Delete(decrypted);
-        }
-    }
-
     private async Task<Failure?> RollForwardAsync(
         PointInTimeTarget target,
-        string database,
-        string folder,
+        ExtractedBackup backup,
         List<string> warnings,
         CancellationToken cancellation
     )
@@ -158,7 +123,7 @@ internal sealed class StoredBackups(
         var end = new LogEnd(topology.ClusterId, monitor.View.CommitIndex.Value, nowMs);
         var point = target.TimeMs is null ? target : target with { CurrentEnd = end };
         var report = await Task.Run(
-            () => PointInTime.RollForward(folder, database, [archive!.Target], point, local.Extensions, archive.Keys, null, cancellation),
+            () => backup.RollForward([archive!.Target], point, local.Extensions, archive.Keys, null, cancellation),
             cancellation
         );
         warnings.AddRange(report.Warnings);

@@ -31,13 +31,19 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
     {
         var found = await store.FindAsync(name, cancellationToken)
             ?? throw new ObjectStoreException($"{store.Location.Describe(name)} does not exist");
+        await new ObjectDownload(store, name, found).SaveAsync(path, onProgress, cancellationToken);
+    }
+
+    /// <inheritdoc cref="SaveAsync(ObjectStore, string, string, Action{long, long?}?, CancellationToken)"/>
+    public async Task SaveAsync(string path, Action<long, long?>? onProgress, CancellationToken cancellationToken)
+    {
         try
         {
             var file = new CountedFile(path, FileMode.CreateNew);
             await using (file)
             {
-                var checksum = await new ObjectDownload(store, name, found).CopyToAsync(file, onProgress, cancellationToken);
-                if (found.Checksum is { } expected && checksum != expected)
+                var checksum = await CopyToAsync(file, onProgress, cancellationToken);
+                if (description.Checksum is { } expected && checksum != expected)
                 {
                     throw new ObjectStoreException(
                         $"{store.Location.Describe(name)} was damaged during its transfer or by the store: its checksum is wrong",

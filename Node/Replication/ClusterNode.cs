@@ -104,7 +104,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
         // Whole databases
         TransferFolder = new(folder, logger);
-        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, runtime);
+        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, replica.Copies.IndexOf, runtime);
         Loader = new(
             options.Writes.ResendInterval,
             databases,

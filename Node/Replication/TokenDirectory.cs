@@ -52,6 +52,46 @@ internal sealed partial class TokenDirectory(
             ? new WriteResult.NotDone(refusal)
             : await writer.SubmitAsync(operation, caller, cancellationToken);
 
+    /// <summary>Creates tokens of a backup again, with their secrets and expiries, for a database that has just been restored.</summary>
+    /// <param name="tokens">The tokens. Those that have expired, or that the database still has, are skipped.</param>
+    /// <param name="database">The only database that they will be valid for.</param>
+    /// <param name="isRestored">Whether its name still means the restored database.</param>
+    /// <param name="warnings">Receives the tokens that cannot be created.</param>
+    /// <returns>The names of the others.</returns>
+    public async Task<List<string>> RestoreAsync(
+        IEnumerable<StoredToken> tokens,
+        string database,
+        Caller caller,
+        Func<bool> isRestored,
+        List<string> warnings
+    )
+    {
+        List<string> restored = [];
+        foreach (var token in tokens)
+        {
+            var now = Now;
+            if (token.HasExpired(now) || Current?.FindById(token.Id)?.MayUse(database) == true)
+            {
+                continue;
+            }
+
+            var operation = (token with { Databases = [database], CreatedMs = now.ToUnixTimeMilliseconds() }).ToArriving().Creation;
+            var failure = isRestored()
+                ? (await ChangeAsync(operation, caller, CancellationToken.None) as WriteResult.NotDone)?.Failure.Detail
+                : "Its database was dropped meanwhile.";
+            if (failure is null)
+            {
+                restored.Add(token.Name);
+            }
+            else
+            {
+                warnings.Add($"The database is restored, but its token \"{token.Name}\" may not be valid for it. {failure}");
+            }
+        }
+
+        return restored;
+    }
+
     /// <summary>Proposes the initial token until there is one. If several nodes do, the first in the log wins. Called regularly.</summary>
     public void Sweep()
     {

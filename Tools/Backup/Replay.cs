@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using DistDb.Node.Archive;
+using DistDb.Node.Backups;
 using DistDb.Node.Database;
 using DistDb.Node.Encryption;
 using DistDb.Node.Platform;
@@ -63,14 +64,9 @@ internal sealed class Replay(
     }
 
     /// <summary>Rolls the backups in a folder forward to the target point, and reports the results.</summary>
-    /// <param name="folder">The backups, including <c>main</c>.</param>
-    /// <param name="only">The only database to roll forward, or null for all.</param>
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
-    public Task<PointInTimeReport> RollForwardAsync(string folder, string? only, CancellationToken cancellation) =>
-        RunAsync(
-            progress => PointInTime.RollForward(folder, only, archives, Target, extensions, keys, progress, cancellation),
-            cancellation
-        );
+    public Task<PointInTimeReport> RollForwardAsync(ExtractedBackup backup, CancellationToken cancellation) =>
+        RunAsync(progress => backup.RollForward(archives, Target, extensions, keys, progress, cancellation), cancellation);
 
     private async Task<PointInTimeReport> RunAsync(Func<Action<long, long?>, PointInTimeReport> replay, CancellationToken cancellation)
     {
@@ -85,7 +81,7 @@ internal sealed class Replay(
                 isBytes: false
             );
         }
-        catch (Exception e) when (e is PointInTimeException or IOException or StorageFailedException)
+        catch (Exception e) when (e is PointInTimeException or IOException or InvalidDataException or StorageFailedException)
         {
             throw new ToolException($"{e.Message.TrimEnd('.')}. Nothing was restored.", ExitCode.Failure);
         }

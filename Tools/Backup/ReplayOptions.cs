@@ -30,6 +30,13 @@ internal sealed class ReplayOptions
         command.Add(_extensions);
     }
 
+    /// <summary>Returns the point for a restore from the master's own backups and archive; null without one.</summary>
+    /// <exception cref="ToolException">An option needs <c>--from</c>.</exception>
+    public string? ReadPoint(ParseResult parsed) =>
+        parsed.GetValue(_archives) is []
+            ? parsed.GetValue(_at)
+            : throw new ToolException("--archive requires --from; without both, the master uses its own.", ExitCode.WrongUsage);
+
     /// <summary>Returns null if the backup is to be restored unchanged.</summary>
     /// <exception cref="ToolException">One option is missing, or the target point is invalid.</exception>
     public Replay? Read(ParseResult parsed, BackupKeys? keys)

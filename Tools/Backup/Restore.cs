@@ -5,6 +5,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Encryption;
 using DistDb.Tools.Client;
 
@@ -27,6 +28,10 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     private readonly TemporaryFolder _folder = new();
     private readonly Upload _upload = new(settings, console, replaces);
     private readonly List<string> _failed = [];
+    private TokenSet? _tokens;
+
+    /// <summary>Whether each database gets back the tokens that were valid only for it.</summary>
+    public bool WithTokens { get; init; }
 
     /// <summary>Restores one database, or all.</summary>
     /// <param name="from">A file, a folder or bucket with backups, or <c>-</c> for standard input.</param>
@@ -58,12 +63,12 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             return;
         }
 
-        if (target is null || source is not null)
+        if (target is null || source is not null || WithTokens)
         {
             throw new ToolException(
                 target is null
                     ? "The target database is missing. Usage: distdb restore <database> --from FILE"
-                    : $"{from} has only one database; omit --source.",
+                    : $"{from} has only one database; omit --source and --tokens.",
                 ExitCode.WrongUsage
             );
         }
@@ -91,7 +96,8 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         {
             try
             {
-                await _upload.SendAsync(target ?? name, DatabaseFile.PathIn(_folder.FullName, name), cancellation);
+                var path = _tokens is null ? DatabaseFile.PathIn(_folder.FullName, name) : await PackAsync(name, _tokens, cancellation);
+                await _upload.SendAsync(target ?? name, path, cancellation, _tokens is null ? null : name);
             }
             catch (NodeFailure e) when (count > 1 && !e.IsRetryable && e.Code != ErrorCodes.Unauthorized)
             {
@@ -107,6 +113,20 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
                 ExitCode.Failure
             );
         }
+    }
+
+    /// <summary>Puts a database and its tokens into a tar archive, and returns its path.</summary>
+    private async Task<string> PackAsync(string name, TokenSet tokens, CancellationToken cancellation)
+    {
+        TokenFile.Write(_folder.FullName, TokenSet.Empty.With(tokens.OnlyFor(name)));
+        var archive = await BackupWriter.OfAsync(
+            [new(name, Index: 0, TimeMs: 0, ClusterId: null, ForeignKeys: true)],
+            _folder.FullName,
+            cancellation
+        );
+        await using var file = File.Create(Path.Combine(_folder.FullName, "upload"));
+        await archive.WriteToAsync(file, cancellation);
+        return file.Name;
     }
 
     private Task FailAsync(string database, string reason)
@@ -157,29 +177,14 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     )
     {
         var only = (source ?? target)?.ToLowerInvariant();
-        IReadOnlyList<string> listed;
-        try
-        {
-            // A database that was created after the backup is rolled forward from the entry of main.
-            listed = await BackupReader.ExtractAsync(
-                path,
-                _folder.FullName,
-                name => only is null || name == only || name == _main,
-                cancellation
-            );
-        }
-        catch (Exception e) when (e is InvalidDataException or IOException)
-        {
-            throw Unusable(backup, e);
-        }
-
-        var names = await SelectAsync(only);
+        var (names, listed) = await SelectAsync(backup, path, only, cancellation);
 
         // Not with --replace: the user may expect the backup to contain the target, and would lose it.
         if (names.Count == 0 && only is not null && source is null && listed.Count == 1 && !replaces)
         {
             await console.Error.WriteLineAsync($"Restoring {_main}, the only database in the backup, as {target}.");
-            names = await SelectAsync(_main);
+            File.Delete(Path.Combine(_folder.FullName, TokenFile.Name));
+            (names, _) = await SelectAsync(backup, path, _main, cancellation);
         }
 
         return names.Count > 0 || only is null
@@ -187,24 +192,42 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             : throw new ToolException(
                 $"{backup.Location} does not contain the database \"{only}\""
                     + (replay is null ? "" : $", nor was it created until {replay.Target}")
-                    + $". It contains: {string.Join(", ", listed)}. Nothing was restored; to rename one of them, add --source.",
+                    + $". It contains: {NameList.Abbreviate(listed)}. Nothing was restored; to rename one of them, add --source.",
                 ExitCode.WrongUsage
             );
+    }
 
-        async Task<List<string>> SelectAsync(string? name)
+    /// <summary>Saves one database or all, and rolls them forward. Returns those that can be sent, and all of the backup.</summary>
+    private async Task<(List<string> Ready, IReadOnlyList<string> Listed)> SelectAsync(
+        BackupSource backup,
+        string path,
+        string? only,
+        CancellationToken cancellation
+    )
+    {
+        try
         {
-            if (replay is null)
+            var extracted = await ExtractedBackup.OfAsync(backup, path, _folder.FullName, only, WithTokens, keys, cancellation);
+            var report = replay is null ? extracted.ReportUnchanged() : await replay.RollForwardAsync(extracted, cancellation);
+            _tokens = WithTokens ? TokenFile.Read(_folder.FullName) ?? throw new InvalidDataException("It has no tokens.") : null;
+            foreach (var warning in replay is null ? report.Warnings : [])
             {
-                return [.. listed.Where(n => name is null || n == name)];
+                await console.Error.WriteLineAsync($"Warning: {warning}");
             }
 
-            var report = await replay.RollForwardAsync(_folder.FullName, name, cancellation);
             foreach (var (database, reason) in report.Failures)
             {
                 await FailAsync(database, reason);
             }
 
-            return [.. report.Results.Select(result => result.Database)];
+            var ready = replay is null
+                ? extracted.Names.Where(name => name == (only ?? name)).Except(_failed)
+                : report.Results.Select(result => result.Database);
+            return ([.. ready], extracted.Names);
+        }
+        catch (Exception e) when (e is InvalidDataException or IOException or UnauthorizedAccessException)
+        {
+            throw Unusable(backup, e);
         }
     }
 }

@@ -16,13 +16,12 @@ internal static class RestoreTool
             Description = "The target database [default: all databases of an archive]",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var from = new Option<string>("--from")
+        var from = new Option<string?>("--from")
         {
             Description =
                 "A file of 'distdb backup', any SQLite file, a folder or bucket (s3://bucket/prefix) for the newest backup in it, or - for "
-                + "standard input",
+                + "standard input [default with --at: the master's --backup-to and --archive]",
             HelpName = "file",
-            Required = true,
         };
         var source = new Option<string?>("--source")
         {
@@ -30,6 +29,10 @@ internal static class RestoreTool
             HelpName = "database",
         };
         var replace = new Option<bool>("--replace") { Description = "Overwrite the existing database" };
+        var tokens = new Option<bool>("--tokens")
+        {
+            Description = "Bring back the tokens that were only for this database, even if they were revoked later",
+        };
         var key = new BackupKeyOption("File with the keys for an encrypted backup or archive");
         var replays = new ReplayOptions();
         var connection = new ConnectionOptions();
@@ -41,6 +44,7 @@ internal static class RestoreTool
             With --at, the changes in the archived log are applied to the backup first.
 
             Examples:
+              distdb restore shop --at 2026-01-31T11:59:59Z --replace --tokens
               distdb restore main --from main.db --replace
               distdb restore --from s3://bucket/prefix --replace
               distdb restore noon --from main.db --archive /var/backups/distdb/log --at 2026-01-31T11:59:59Z
@@ -52,6 +56,7 @@ internal static class RestoreTool
             from,
             source,
             replace,
+            tokens,
             key.Option,
             key.AllowUnencrypted,
         };
@@ -60,6 +65,22 @@ internal static class RestoreTool
         command.SetTool(
             async (parsed, cancellation) =>
             {
+                if (parsed.GetValue(from) is null)
+                {
+                    // Without --at, a forgotten --from would replace a database with its last backup.
+                    var (name, at) = (parsed.GetValue(database), replays.ReadPoint(parsed));
+                    if (name is null || at is null)
+                    {
+                        throw new ToolException("Name a backup with --from, or a database and a point with --at.", ExitCode.WrongUsage);
+                    }
+
+                    await new Upload(connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(replace)).SendAsync(
+                        new(name, parsed.GetValue(source), Backup: null, at, Tokens: parsed.GetValue(tokens)),
+                        cancellation
+                    );
+                    return ExitCode.Success;
+                }
+
                 var keys = key.Read(parsed);
                 var replay = replays.Read(parsed, keys);
                 using var restore = new Restore(
@@ -68,7 +89,10 @@ internal static class RestoreTool
                     replay,
                     keys,
                     parsed.GetValue(replace)
-                );
+                )
+                {
+                    WithTokens = parsed.GetValue(tokens),
+                };
                 await restore.RunAsync(parsed.GetValue(from)!, parsed.GetValue(source), parsed.GetValue(database), cancellation);
                 return ExitCode.Success;
             }

@@ -16,22 +16,36 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
     /// <summary>Uploads a file and reports the result.</summary>
     /// <exception cref="NodeFailure">The restore failed, or its outcome is unknown.</exception>
     /// <exception cref="ToolException">The restore failed, or its outcome is unknown.</exception>
-    public async Task SendAsync(string database, string path, CancellationToken cancellation)
+    /// <param name="tokensOf">If the file is a tar archive with tokens, its database; otherwise null.</param>
+    public async Task SendAsync(string database, string path, CancellationToken cancellation, string? tokensOf = null)
+    {
+        var target =
+            $"/restore/{Uri.EscapeDataString(database)}?forward=true&replace={(replaces ? "true" : "false")}"
+            + (tokensOf is null ? "" : $"&tokens=true&source={tokensOf}");
+        await using var file = File.OpenRead(path);
+        await SendAsync(database, target, progress => new UploadContent(file, sent => progress(sent, file.Length)), cancellation);
+    }
+
+    /// <summary>Lets the master restore a database from its own backups and archive, and reports the result.</summary>
+    /// <exception cref="NodeFailure">The restore failed, or its outcome is unknown.</exception>
+    /// <exception cref="ToolException">The restore failed, or its outcome is unknown.</exception>
+    public Task SendAsync(RestoreRequest request, CancellationToken cancellation) =>
+        SendAsync(request.Database, "/backups/restore?forward=true", _ => request with { Replace = replaces }, cancellation);
+
+    private async Task SendAsync(
+        string database,
+        string target,
+        Func<Action<long, long?>, object> createBody,
+        CancellationToken cancellation
+    )
     {
         using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, BackupTool.TransferTimeout);
-        var target = $"/restore/{Uri.EscapeDataString(database)}?forward=true&replace={(replaces ? "true" : "false")}";
-        await using var file = File.OpenRead(path);
         try
         {
             var answer = await TransferProgress.ShowAsync(console.Error, $"Restoring {database}", progress =>
-                cluster.SendToMasterAsync(node =>
-                    cluster.Client.SendAsync<RestoreAnswer>(
-                        node,
-                        HttpMethod.Post,
-                        target,
-                        new UploadContent(file, sent => progress(sent, file.Length)),
-                        cancellation
-                    )
+                cluster.SendToMasterAsync(
+                    node => cluster.Client.SendAsync<RestoreAnswer>(node, HttpMethod.Post, target, createBody(progress), cancellation),
+                    cancellation
                 )
             );
             await console.Output.WriteLineAsync(
@@ -43,6 +57,13 @@ internal sealed class Upload(ConnectionSettings settings, InvocationConfiguratio
                             + $"{answer.ElapsedMs / 1000:0.0} s."
                     )
             );
+            if (answer.Tokens is [_, ..] tokens)
+            {
+                await console.Error.WriteLineAsync(
+                    $"These tokens are valid again, even if they were revoked: {string.Join(", ", tokens)}."
+                );
+            }
+
             foreach (var warning in answer.Warnings ?? [])
             {
                 await console.Error.WriteLineAsync($"Warning: {warning}");

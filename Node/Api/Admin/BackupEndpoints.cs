@@ -7,6 +7,7 @@ using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -34,6 +35,7 @@ internal sealed class BackupEndpoints(
     DatabaseLoader loader,
     NodeMonitor monitor,
     SchemaGate schema,
+    TokenDirectory tokens,
     NodeProxy proxy,
     Gates gates
 )
@@ -138,16 +140,32 @@ internal sealed class BackupEndpoints(
             }
 
             // The leader checks this again, but only after the download.
-            if (local.Contains(name.Value))
+            var asOf = CreationOf(name);
+            if (local.Contains(name.Value) && !request.Replace)
             {
                 return Problem.ToResult(
-                    new(FailureCode.Conflict, $"The database \"{name}\" already exists. Nothing was restored; choose another name.")
+                    new(
+                        FailureCode.Conflict,
+                        $"The database \"{name}\" already exists. Nothing was restored; choose another name, or replace it."
+                    )
                 );
             }
 
             List<string> warnings = [];
-            var failure = await stored.ExtractAsync(request.Backup, request.At, source.Value, folder, warnings, context.RequestAborted);
-            var file = new RestoredFile(DatabaseFile.PathIn(folder, source.Value), name, Replaces: false, ForeignKeys: null, warnings);
+            var failure = await stored.ExtractAsync(
+                request.Backup,
+                request.At,
+                source.Value,
+                request.Tokens,
+                folder,
+                warnings,
+                context.RequestAborted
+            );
+            var file = new RestoredFile(DatabaseFile.PathIn(folder, source.Value), name, request.Replace, ForeignKeys: null, warnings)
+            {
+                AsOf = asOf,
+                TokensOf = request.Tokens ? source.Value : null,
+            };
             return failure is null ? await LoadAsync(file, started, context) : Problem.ToResult(failure);
         });
 
@@ -162,14 +180,41 @@ internal sealed class BackupEndpoints(
                 return refusal;
             }
 
-            // During the upload, the name may be given to another tenant, whose data the file must not replace.
-            var asOf = authority.CreationOf(name.Value) ?? monitor.View.LastLogIndex.Value;
+            var tokensOf =
+                QueryFlag.Read(context.Request, "tokens") != true
+                    ? null
+                    : source
+                        ?? throw new RequestRejectedException(
+                            FailureCode.BadRequest,
+                            "\"tokens\" needs a backup of all databases, and \"source\"."
+                        );
+            var asOf = CreationOf(name);
             var path = Path.Combine(folder, "upload");
             await ReceiveAsync(context, path);
-            path = source is null ? path : await UnpackAsync(path, source, folder, context.RequestAborted);
-            var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : []) { AsOf = asOf };
+            path = source is null ? path : await UnpackAsync(path, source, tokensOf is not null, folder, context.RequestAborted);
+            var file = new RestoredFile(path, name, replaces, wanted, DatabaseFile.IsInWalMode(path) ? [WalWarning] : [])
+            {
+                AsOf = asOf,
+                TokensOf = tokensOf,
+            };
             return await LoadAsync(file, started, context);
         });
+
+    /// <summary>During a restore, the name may be given to another tenant, whose data the file must not replace.</summary>
+    private long CreationOf(DatabaseName name) => authority.CreationOf(name.Value) ?? monitor.View.LastLogIndex.Value;
+
+    /// <exception cref="RequestRejectedException">The backup has no valid tokens.</exception>
+    private static List<StoredToken> ReadTokens(string folder, string database)
+    {
+        try
+        {
+            return [.. (TokenFile.Read(folder) ?? throw new InvalidDataException("The backup has no tokens.")).OnlyFor(database)];
+        }
+        catch (InvalidDataException e)
+        {
+            throw new RequestRejectedException(FailureCode.BadRequest, $"{e.Message} Nothing was restored.");
+        }
+    }
 
     /// <summary>Why this node cannot restore a database now, or null.</summary>
     public IResult? RefusalToRestore(DatabaseName name) =>
@@ -180,12 +225,23 @@ internal sealed class BackupEndpoints(
 
     /// <summary>Replaces a backup of all databases with the file of one, and returns its path.</summary>
     /// <exception cref="RequestRejectedException">The backup is damaged, or lacks the database.</exception>
-    private static async Task<string> UnpackAsync(string tar, string database, string folder, CancellationToken cancellation)
+    private static async Task<string> UnpackAsync(
+        string tar,
+        string database,
+        bool withTokens,
+        string folder,
+        CancellationToken cancellation
+    )
     {
         IReadOnlyList<string> listed;
         try
         {
-            listed = await BackupReader.ExtractAsync(tar, folder, name => name == database, cancellation);
+            listed = await BackupReader.ExtractAsync(
+                tar,
+                folder,
+                name => name == database || (withTokens && name == TokenFile.Name),
+                cancellation
+            );
         }
         catch (InvalidDataException e)
         {
@@ -197,7 +253,8 @@ internal sealed class BackupEndpoints(
             ? DatabaseFile.PathIn(folder, database)
             : throw new RequestRejectedException(
                 FailureCode.BadRequest,
-                $"The backup does not contain the database \"{database}\". It contains: {string.Join(", ", listed)}. Nothing was restored."
+                $"The backup does not contain the database \"{database}\". It contains: {NameList.Abbreviate(listed)}. "
+                    + "Nothing was restored."
             );
     }
 
@@ -206,6 +263,7 @@ internal sealed class BackupEndpoints(
     private async Task<IResult> LoadAsync(RestoredFile file, long started, HttpContext context)
     {
         var (path, name, replaces, wanted, warnings) = file;
+        var ownTokens = file.TokensOf is { } source ? ReadTokens(Path.GetDirectoryName(path)!, source) : [];
         var backup = BackupFile.Describe(path);
         var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
         var hasForeignKeys = local.Contains(name.Value) ? local.HasForeignKeys(name.Value) : foreignKeys;
@@ -242,6 +300,15 @@ internal sealed class BackupEndpoints(
         )
         {
             case WriteResult.Done { Index: var index }:
+                var caller = ClientAccess.Of(context).Caller;
+                var restored = await tokens.RestoreAsync(
+                    ownTokens,
+                    name.Value,
+                    caller,
+                    () => authority.CreationOf(name.Value) <= index.Value,
+                    warnings
+                );
+                context.Features.Set(new AuditLog.Detail($"{name}, with {restored.Count} tokens"));
                 AnswerHeaders.Set(context.Response, index, topology.Self);
                 return Results.Json(
                     new RestoreAnswer(
@@ -250,7 +317,8 @@ internal sealed class BackupEndpoints(
                         index.Value,
                         topology.Self.Value,
                         Stopwatch.GetElapsedTime(started).TotalMilliseconds,
-                        warnings
+                        warnings,
+                        restored
                     ),
                     ApiJsonContext.Default.RestoreAnswer
                 );
@@ -403,6 +471,9 @@ internal sealed class BackupEndpoints(
     {
         /// <inheritdoc cref="WriteCommand.AsOf"/>
         public long? AsOf { get; init; }
+
+        /// <summary>The database whose tokens it gets from the <see cref="TokenFile"/> beside it; null for none.</summary>
+        public string? TokensOf { get; init; }
     }
 }
 
@@ -421,8 +492,17 @@ internal sealed record BackupAnswer(string Name, DateTimeOffset MadeAt, long Ind
 /// <param name="Source">The database in the backup; null for the one with the same name.</param>
 /// <param name="Backup">The backup's name; null for the newest one, or the newest before <paramref name="At"/>.</param>
 /// <param name="At">A time, the number of a log entry, or <c>last</c>; null to restore the backup unchanged.</param>
+/// <param name="Replace">Whether to overwrite an existing database.</param>
+/// <param name="Tokens">Whether to bring back the tokens that were valid only for the source at that point.</param>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
-internal sealed record RestoreRequest([property: JsonRequired] string Database, string? Source, string? Backup, string? At);
+internal sealed record RestoreRequest(
+    [property: JsonRequired] string Database,
+    string? Source,
+    string? Backup,
+    string? At,
+    bool Replace = false,
+    bool Tokens = false
+);
 
 /// <summary>The response of <c>POST /restore/{database}</c> and <c>POST /backups/restore</c>.</summary>
 /// <param name="Bytes">Size of its file on all nodes.</param>
@@ -430,11 +510,13 @@ internal sealed record RestoreRequest([property: JsonRequired] string Database, 
 /// <param name="Node">The node that responds.</param>
 /// <param name="ElapsedMs">The duration of the request in milliseconds.</param>
 /// <param name="Warnings">Objects that need attention, such as views that do not compile.</param>
+/// <param name="Tokens">The names of the tokens that were brought back.</param>
 internal sealed record RestoreAnswer(
     string Database,
     long Bytes,
     long Index,
     int Node,
     double ElapsedMs,
-    IReadOnlyList<string>? Warnings = null
+    IReadOnlyList<string>? Warnings = null,
+    IReadOnlyList<string>? Tokens = null
 );

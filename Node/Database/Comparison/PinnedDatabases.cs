@@ -117,6 +117,7 @@ internal sealed class PinnedDatabases(
         OpenDatabase? database;
         using (_runtime.Enter(_lock))
         {
+            _unopened.Remove(name);
             _open.Remove(name, out database);
         }
 
@@ -133,7 +134,6 @@ internal sealed class PinnedDatabases(
             foreach (var name in _names.Where(name => name != kept))
             {
                 _positions[name] = Math.Max(_positions[name], unapplied.GetValueOrDefault(name));
-                _unopened.Remove(name);
                 _failures.Remove(name);
                 Release(name);
             }
@@ -148,17 +148,42 @@ internal sealed class PinnedDatabases(
     /// <inheritdoc cref="PinnedDatabase.Open" path="/exception"/>
     public void CopyTo(Func<string, string> pathOf, CancellationToken cancellationToken = default)
     {
-        using (_runtime.Enter(_lock))
+        foreach (var name in Names)
         {
-            _pathOfCopy = pathOf;
-        }
-
-        for (var position = 0; TakeNext(ref position) is var (name, snapshot); Release(name))
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            snapshot.CopyTo(pathOf(name));
+            Copy(name, pathOf, cancellationToken);
         }
     }
+
+    /// <summary>
+    /// Copies and releases a database. It first does so with all that are open, because they hold file handles and write-ahead logs. Their
+    /// failures are thrown when they are asked for. Only one thread at a time may call it.
+    /// </summary>
+    /// <param name="name">One of <see cref="Names"/> that the caller has not released.</param>
+    /// <param name="pathOf">Returns the file to create for a database; the same in all calls.</param>
+    /// <param name="cancellationToken">Cancels between two databases.</param>
+    /// <inheritdoc cref="PinnedDatabase.Open" path="/exception"/>
+    public void Copy(string name, Func<string, string> pathOf, CancellationToken cancellationToken)
+    {
+        for (; TakeNext(name, pathOf) is var (next, snapshot); Release(next))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            try
+            {
+                snapshot.CopyTo(pathOf(next));
+            }
+            catch (Exception e) when (IsOfStorage(e))
+            {
+                using (_runtime.Enter(_lock))
+                {
+                    _failures[next] = ExceptionDispatchInfo.Capture(e);
+                }
+            }
+        }
+    }
+
+    /// <summary>Whether an error means that a file cannot be read or copied.</summary>
+    public static bool IsOfStorage(Exception e) =>
+        e is StorageFailedException or DatabaseTamperedException or IOException or UnauthorizedAccessException;
 
     /// <summary>Keeps the content of a database, which the calling thread creates, changes or deletes next.</summary>
     public void Preserve(string name)
@@ -188,8 +213,7 @@ internal sealed class PinnedDatabases(
                     _open[name] = OpenNow(name);
                 }
             }
-            catch (Exception e)
-                when (e is StorageFailedException or DatabaseTamperedException or IOException or UnauthorizedAccessException)
+            catch (Exception e) when (IsOfStorage(e))
             {
                 _failures[name] = ExceptionDispatchInfo.Capture(e);
             }
@@ -253,21 +277,15 @@ internal sealed class PinnedDatabases(
         }
     }
 
-    /// <summary>The next database to copy, or null. Open ones are first, because they hold file handles and write-ahead logs.</summary>
-    /// <param name="position">The number of <see cref="Names"/> that are known to be taken.</param>
-    private (string Name, PinnedDatabase Snapshot)? TakeNext(ref int position)
+    /// <summary>The next database to copy; null if the wanted one is copied, and none is open.</summary>
+    private (string Name, PinnedDatabase Snapshot)? TakeNext(string wanted, Func<string, string> pathOf)
     {
         using (_runtime.Enter(_lock))
         {
-            while (!_isDisposed && position < Names.Count && !_unopened.Contains(Names[position]))
-            {
-                position++;
-            }
-
-            var name = _failures.Keys.FirstOrDefault() ?? _open.Keys.FirstOrDefault() ?? Names.ElementAtOrDefault(position);
-            return name is not null ? (name, Open(name))
-                : _isDisposed ? throw PinnedDatabase.Closed(Names[^1])
-                : null;
+            _pathOfCopy = pathOf;
+            _failures.GetValueOrDefault(wanted)?.Throw();
+            var name = _open.Keys.FirstOrDefault() ?? (_isDisposed || _unopened.Contains(wanted) ? wanted : null);
+            return name is null ? null : (name, Open(name));
         }
     }
 

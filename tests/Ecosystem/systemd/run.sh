@@ -99,4 +99,4 @@ echo "- doctor finds a key that all users can read"
 wait_until "doctor does not warn" ./on "${hosts[2]}" 'cd /etc/distdb; distdb doctor | grep "^warning secrets.*node.key"'
 
 echo "- a purge keeps the backups"
-./on "${hosts[2]}" 'dpkg --purge distdb; ls /var/backups/distdb/*.tar'
+./on "${hosts[2]}" 'dpkg --purge distdb; ls /var/backups/distdb/*.list'

@@ -62,7 +62,7 @@ test('restores a listed backup and a point in time into new databases', async ({
 
   await open(page, cluster.url(1), 'backups')
   await page.getByRole('button', { name: `Restore ${backups[0]!.name}` }).click()
-  await page.getByLabel('Name of the new database').fill('main')
+  await page.getByLabel('Restore as').fill('main')
   await expect(page.getByText('This database exists.')).toBeVisible()
   await restoreAs(page, 'listed', 7)
 
@@ -79,6 +79,23 @@ test('restores a listed backup and a point in time into new databases', async ({
   await page.getByRole('button', { name: 'Restore a point in time' }).click()
   await page.getByText('End of archive').click()
   await restoreAs(page, 'latest', 8)
+})
+
+test('replaces a database only after a confirmation', async ({ page }) => {
+  const entry = Number(await statusOf('applied_index'))
+  const [[value]] = (await valuesIn('main')) as [[number]]
+  await cluster.exec('DELETE FROM t')
+  await expect.poll(async () => Number(await statusOf('archived_index'))).toBeGreaterThan(entry)
+
+  await open(page, cluster.url(1), 'backups')
+  await page.getByRole('button', { name: 'Restore a point in time' }).click()
+  await page.getByText('Log entry', { exact: true }).click()
+  await page.getByLabel('Last entry to include').fill(String(entry))
+  await page.getByLabel('Restore as').fill('main')
+  await expect(page.getByRole('button', { name: 'Restore', exact: true })).toBeDisabled()
+  await page.getByLabel('Replace "main"').check()
+  await page.getByLabel('Bring back its tokens').check()
+  await restoreAs(page, 'main', value)
 })
 
 test('the dialog closes after a restore, even if the user returns before the browser reports the new URL', async ({ page }) => {
@@ -127,7 +144,7 @@ test('restores a database from the archive of all, and rejects damaged and encry
 })
 
 async function restoreAs(page: Page, database: string, value: number): Promise<void> {
-  await page.getByLabel('Name of the new database').fill(database)
+  await page.getByLabel('Restore as').fill(database)
   await page.getByRole('button', { name: 'Restore', exact: true }).click()
   await expect(page).toHaveURL(new RegExp(`#/data/${database}`))
   expect(await valuesIn(database)).toEqual([[value]])

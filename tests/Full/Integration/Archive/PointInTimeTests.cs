@@ -348,7 +348,9 @@ public sealed class PointInTimeTests : IDisposable
         // The first report comes during the replay of the first database.
         PointInTime.RollForward(
             Place("all"),
+            BackupFile.Describe(DatabaseFile.PathIn(Place("all"), "main"))!,
             null,
+            _ => false,
             [Place("archive")],
             PointInTimeTarget.Last,
             SqliteExtensions.None,
@@ -374,7 +376,9 @@ public sealed class PointInTimeTests : IDisposable
 
         var report = PointInTime.RollForward(
             Place("all"),
+            BackupFile.Describe(DatabaseFile.PathIn(Place("all"), "main"))!,
             null,
+            _ => false,
             [Place("archive")],
             PointInTimeTarget.Last,
             SqliteExtensions.None,

@@ -32,7 +32,7 @@ public sealed class BackupBucketTests : IAsyncLifetime
         }
 
         (await target.ListAsync(CancellationToken.None)).Should().Equal(names);
-        await target.DeleteAsync([names[0], names[2]], CancellationToken.None);
+        await target.DeleteAsync([$"{names[0]}", $"{names[2]}"], CancellationToken.None);
 
         _server.Keys.Should().Equal("folder/" + names[1]);
         using var tar = new TarReader(new MemoryStream(_server.Read(_server.Keys[0])));
@@ -109,8 +109,13 @@ public sealed class BackupBucketTests : IAsyncLifetime
     {
         await File.WriteAllTextAsync(DatabaseFile.PathIn(_folder.FullName, "main"), "content");
         var archive = await BackupWriter.OfAsync([new("main", name.Index, 0, null, true)], _folder.FullName, CancellationToken.None);
-        var (path, bytes) = await target.WriteAsync(archive, name, CancellationToken.None);
-        path.Should().Be("s3://bucket/folder/" + name);
+        var bytes = await target.WriteAsync(
+            $"{name}",
+            archive.Bytes,
+            stream => archive.WriteToAsync(stream, default),
+            CancellationToken.None
+        );
+        BackupSource.LocationIn(target.Name, name).Should().Be("s3://bucket/folder/" + name);
         bytes.Should().Be(_server.Read("folder/" + name).Length);
     }
 }

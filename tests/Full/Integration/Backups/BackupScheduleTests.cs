@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Files;
+using DistDb.Node.Replication.Transfers;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging.Testing;
 
@@ -22,6 +22,9 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private readonly List<BackupSchedule> _started = [];
     private bool _isReady = true;
     private bool _awaitsRestore;
+    private bool _isUpgraded;
+    private string? _failing;
+    private long _copyIndex;
     private Failure? _failure;
     private Exception? _exception;
     private long _index = 7;
@@ -94,9 +97,10 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         Read(Names[0])
             .Should()
             .Equal(
-                ("SHA256SUMS", $"{Sum("content of a at 7")}  a.db\n{Sum("content of main at 7")}  main.db\n"),
+                ("SHA256SUMS", $"{Sum("content of a at 7")}  a.db\n{Sum("content of main at 7")}  main.db\n{Sum("[]")}  tokens.json\n"),
                 ("a.db", "content of a at 7"),
-                ("main.db", "content of main at 7")
+                ("main.db", "content of main at 7"),
+                ("tokens.json", "[]")
             );
         LastNote().Should().StartWith("Information: Backed up 2 databases to " + Folder);
         Directory.GetFileSystemEntries(WorkFolder).Should().BeEmpty();
@@ -328,6 +332,41 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         Names.Should().Equal("distdb-20200101T000000Z-bbbbbbbb-5.tar", "distdb-20261128T155914Z-aaaaaaaa-7.tar");
     }
 
+    [Fact]
+    public async Task Database_that_fails_is_reported_and_keeps_the_archive_until_it_succeeds()
+    {
+        (_isUpgraded, _cluster) = (true, Guid.NewGuid());
+        using var schedule = await StartAsync(keptCount: 1);
+        await UntilWaitingAsync(1);
+        foreach (var (failing, noteCount) in new[] { ("a", 3), ("a", 5), ("a", 7), (null, 8) })
+        {
+            (_failing, _index) = (failing, _index + 1);
+            _time.Advance(_hour);
+            await UntilWaitingAsync(noteCount);
+            (schedule.LastFailure?.Reason)
+                .Should()
+                .Be(failing is null ? null : "1 of 2 databases were not backed up: a. The reason for a: It is damaged");
+        }
+
+        _pruned.Should().Equal(7, 7, 7, 10);
+    }
+
+    [Fact]
+    public async Task Node_that_was_repaired_makes_its_next_backup_at_once()
+    {
+        (_isUpgraded, _cluster) = (true, Guid.NewGuid());
+        using var first = await StartAsync();
+        await UntilWaitingAsync(1);
+        await first.StopAsync(default);
+        _copyIndex = 7;
+        _time.Advance(_minute);
+
+        using var second = await StartAsync();
+
+        await UntilWaitingAsync(2);
+        second.NextAt.Should().Be(_time.GetUtcNow() + _hour);
+    }
+
     private static string Sum(string content) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(content)));
 
     private List<(string Name, string Content)> Read(string name)
@@ -346,12 +385,14 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private async Task<BackupSchedule> StartAsync(int keptCount = 24, TimeSpan? keptAge = null, IBackupTarget? target = null)
     {
         var options = new BackupScheduleOptions(Folder, _hour, keptCount) { KeptAge = keptAge };
+        target ??= new BackupFolder(Folder);
         var schedule = new BackupSchedule(
             options,
-            target ?? new BackupFolder(Folder),
+            target,
+            new(target, keys: null, node: 0, _ => _copyIndex, WorkFolder),
             () => _knowsCluster ? _cluster ?? Guid.AllBitsSet : Guid.Empty,
             () => _isReady,
-            CollectAsync,
+            PinAsync,
             WorkFolder,
             _time,
             _notes
@@ -369,26 +410,19 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         return schedule;
     }
 
-    private async Task<(BackupWriter? Archive, Failure? Failure)> CollectAsync(string folder, CancellationToken cancellationToken)
+    private Task<(IBackupSnapshot?, Failure?)> PinAsync(CancellationToken cancellationToken)
     {
-        if (_exception is not null)
+        string[] names = ["a", "main"];
+        var snapshot = new FakeSnapshot([
+            .. names.Select(name => new DatabaseVersion(new(name, _index, 0, _cluster, true), 0, _index, _copyIndex)),
+        ])
         {
-            throw _exception;
-        }
-
-        if (_failure is not null)
-        {
-            return (null, _failure);
-        }
-
-        List<BackupDescription> backups = [];
-        foreach (var name in (string[])["a", "main"])
-        {
-            await File.WriteAllTextAsync(DatabaseFile.PathIn(folder, name), $"content of {name} at {_index}", cancellationToken);
-            backups.Add(new(name, _index, 0, _cluster, true));
-        }
-
-        return (await BackupWriter.OfAsync(backups, folder, cancellationToken), null);
+            IsBeforeUpgrade = !_isUpgraded,
+            OnWrite = name => _ = name == _failing ? throw new IOException("It is damaged.") : 0,
+        };
+        return _exception is null
+            ? Task.FromResult<(IBackupSnapshot?, Failure?)>((_failure is null ? snapshot : null, _failure))
+            : throw _exception;
     }
 
     /// <summary>Waits until the schedule has logged the given number of messages and is waiting for its next run.</summary>

@@ -17,7 +17,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
             ["AWS_SECRET_ACCESS_KEY"] = "a secret access key",
         };
 
-    private bool HasBackup => _server.Keys.Any(k => k.EndsWith(".tar", StringComparison.Ordinal));
+    private bool HasBackup => _server.Keys.Any(k => k.EndsWith(".list", StringComparison.Ordinal));
 
     public async ValueTask InitializeAsync() => _server = await FakeObjectStore.StartAsync();
 
@@ -34,7 +34,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         var uploads = 0;
         _server.Fault = r =>
             r.StartsWith("PUT", StringComparison.Ordinal)
-            && r.Contains(".tar", StringComparison.Ordinal)
+            && r.Contains(".list", StringComparison.Ordinal)
             && Interlocked.Increment(ref uploads) > 0
                 ? ObjectStoreFault.Silence
                 : ObjectStoreFault.None;
@@ -51,7 +51,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         _server.Fault = _ => ObjectStoreFault.None;
         HasBackup.Should().BeFalse();
         holder.Start();
-        await cluster.WaitUntilAsync("there are backups", () => _server.Keys.Count(k => k.EndsWith(".tar", StringComparison.Ordinal)) > 1);
+        await cluster.WaitUntilAsync("there are backups", () => _server.Keys.Count(k => k.EndsWith(".list", StringComparison.Ordinal)) > 1);
         await cluster.WaitUntilAsync("all nodes know the newest backup", async () =>
             (await Task.WhenAll(cluster.Nodes.Select(n => n.StatusAsync()))).All(s =>
                 s?.GetProperty("newest_backup_at").GetString() != null
@@ -64,7 +64,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
             "main",
             "--replace",
             "--from",
-            $"s3://bucket/{_server.Keys.Last(k => k.EndsWith(".tar", StringComparison.Ordinal))}"
+            $"s3://bucket/{_server.Keys.Last(k => k.EndsWith(".list", StringComparison.Ordinal))}"
         );
         cluster.Logs.Should().NotContain("a secret access key");
     }
@@ -214,7 +214,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
 
         var download = new TaskCompletionSource();
         _server.Fault = r =>
-            r.StartsWith("GET", StringComparison.Ordinal) && r.Contains(".tar") && download.TrySetResult()
+            r.StartsWith("GET", StringComparison.Ordinal) && r.Contains(".list") && download.TrySetResult()
                 ? ObjectStoreFault.Silence
                 : ObjectStoreFault.None;
         await using var cluster = ProcessCluster.Create(1, _ => [.. options, "--restore-from", "s3://bucket/b"], _ => Variables);
@@ -273,7 +273,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         int CountBackups() =>
             _server
                 .Keys.Concat(Directory.Exists(folder) ? Directory.GetFiles(folder) : [])
-                .Count(k => k.EndsWith(".tar", StringComparison.Ordinal));
+                .Count(k => k.EndsWith(".list", StringComparison.Ordinal));
     }
 
     private async Task RestoreAsync(ProcessCluster cluster, params string[] arguments)

@@ -145,7 +145,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("backup main --to {folder}/main.db", "main");
         await ShouldPrintAsync("backup main --to {folder}/main.db --force --consistency local", "main");
         await ShouldPrintAsync("backup --to {folder}/all.tar --force", "all.tar");
-        await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar --replace", "renamed");
+        await ShouldPrintAsync("restore renamed --source main --from {folder}/all.tar --replace --tokens", "renamed");
         await ShouldMoveAsync("renamed");
         await ShouldPrintAsync("backup main --to {folder}/secret.db --force --backup-key-file {folder}/backup.key", "secret.db");
         await ShouldPrintAsync("decrypt {folder}/secret.db --to {folder}/plain.db --backup-key-file {folder}/backup.key", "plain.db");

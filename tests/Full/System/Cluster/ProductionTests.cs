@@ -41,7 +41,7 @@ public sealed partial class ProductionTests : IDisposable
             async () => (await BashCommand.RunAsync(SettingsOf(1), restore)).ExitCode == 0,
             () => string.Concat(_nodes.Select(node => node.Output + node.Errors))
         );
-        var backup = await File.ReadAllBytesAsync(Directory.GetFiles(OnMachine(1, "/var/backups/distdb"), "*.tar")[0]);
+        var backup = await File.ReadAllBytesAsync(Directory.GetFiles(OnMachine(1, "/var/backups/distdb"), "*.list")[0]);
         backup.AsSpan().IndexOf("SQLite format 3"u8).Should().Be(-1, "it is encrypted");
 
         var own = Path.Combine(_folder.FullName, "cluster");

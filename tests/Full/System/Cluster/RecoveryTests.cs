@@ -107,7 +107,7 @@ public sealed class RecoveryTests
         );
         (tool.Code, tool.Error.Contains("of another cluster", StringComparison.Ordinal)).Should().Be((0, true), tool.Error);
 
-        string[] Names() => Directory.Exists(backups) ? [.. Directory.GetFiles(backups, "*.tar").Select(f => Path.GetFileName(f))] : [];
+        string[] Names() => Directory.Exists(backups) ? [.. Directory.GetFiles(backups, "*.list").Select(f => Path.GetFileName(f))] : [];
 
         async Task<(string Answer, string Rows)> RestoreAsync(string database, string backup)
         {

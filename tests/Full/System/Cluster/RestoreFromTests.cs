@@ -15,7 +15,7 @@ public sealed class RestoreFromTests : IDisposable
 
     private string Backups => _place.CreateSubdirectory("backups").FullName;
 
-    private string[] Tars => Directory.GetFiles(Backups, "*.tar");
+    private string[] Lists => Directory.GetFiles(Backups, "*.list");
 
     private string[] Options =>
         ["--backup-to", Backups, "--archive", Path.Combine(_place.FullName, "log"), "--archive-every", "1s", "--timeout", "60s"];
@@ -35,7 +35,7 @@ public sealed class RestoreFromTests : IDisposable
             await old.WaitUntilArchivedAsync((await RunAsync(old.Master, "INSERT INTO t VALUES (3)")).Index);
         }
 
-        await using (var past = await ProcessCluster.StartAsync(0, [.. Options[2..], "--restore-from", Tars.Single(), "--at", $"{point}"]))
+        await using (var past = await ProcessCluster.StartAsync(0, [.. Options[2..], "--restore-from", Lists.Single(), "--at", $"{point}"]))
         {
             await ShouldContainAsync(past.Master, "[[1],[2]]", "early", "later");
         }
@@ -44,7 +44,7 @@ public sealed class RestoreFromTests : IDisposable
         {
             await ShouldContainAsync(cluster[2], "[[1],[2],[3]]", "later");
             (await RunAsync(cluster[1], "SELECT a FROM l", "later")).Rows.Should().Be("[[5]]");
-            await cluster.WaitUntilAsync("the new cluster has its own backup", () => Tars.Length > 1);
+            await cluster.WaitUntilAsync("the new cluster has its own backup", () => Lists.Length > 1);
             await cluster.WaitUntilArchivedAsync((await RunAsync(cluster.Master, "INSERT INTO t VALUES (4)")).Index);
             await cluster.WaitForMembersAsync("0 1 2");
 
@@ -74,7 +74,7 @@ public sealed class RestoreFromTests : IDisposable
             await CreateAsync("old_tenant", "shop");
             await old.Master.StopAsync();
             old.Master.Start(Options);
-            await old.WaitUntilAsync("there is a backup", async () => Tars.Length > 0 && await old.Master.IsReadyAsync());
+            await old.WaitUntilAsync("there is a backup", async () => Lists.Length > 0 && await old.Master.IsReadyAsync());
 
             (await old.Master.DeleteAsync("/tokens/stolen")).IsOk.Should().BeTrue();
             await RunAsync(old.Master, "DROP DATABASE shop");
@@ -90,7 +90,7 @@ public sealed class RestoreFromTests : IDisposable
                     .GetString()!;
         }
 
-        (await File.ReadAllTextAsync(Tars.Single())).Should().Contain("old_tenant").And.NotContainAny(tokens.Values);
+        (await File.ReadAllTextAsync(Lists.Single())).Should().Contain("old_tenant").And.NotContainAny(tokens.Values);
         await ShouldAcceptOnlyAsync(Options[2..], "admin", "app", "new_tenant");
         await ShouldAcceptOnlyAsync([], "admin", "app", "stolen", "old_tenant");
 
@@ -138,13 +138,13 @@ public sealed class RestoreFromTests : IDisposable
     public async Task Cluster_is_not_ready_until_there_is_a_good_backup()
     {
         await (await StartOldAsync()).DisposeAsync();
-        var tar = Tars.Single();
+        var tar = Lists.Single();
         var content = await File.ReadAllBytesAsync(tar);
         File.Delete(tar);
         await using var cluster = ProcessCluster.Create(0, _ => ["--backup-to", Backups, "--archive", "other"]);
 
         await ShouldFailAsync("There is no backup");
-        Tars.Should().BeEmpty();
+        Lists.Should().BeEmpty();
         await File.WriteAllBytesAsync(tar, content[..^5000]);
         await ShouldFailAsync("The file is damaged");
 
@@ -237,7 +237,7 @@ public sealed class RestoreFromTests : IDisposable
     private async Task ChangeBackupAsync(string database, string sql)
     {
         var folder = _place.CreateSubdirectory("changed").FullName;
-        var names = await BackupReader.ExtractAsync(Tars.Single(), folder, _ => true, default);
+        var names = (await new BackupSource(Lists.Single()).ExtractAsync(folder, only: null, withTokens: true, keys: null, default)).Names;
         using (var connection = PlainSqlite.Open(DatabaseFile.PathIn(folder, database)))
         {
             PlainSqlite.Run(connection, sql);
@@ -248,7 +248,7 @@ public sealed class RestoreFromTests : IDisposable
             folder,
             default
         );
-        await using var tar = File.Create(Tars.Single());
+        await using var tar = File.Create(Lists.Single());
         await backup.WriteToAsync(tar, default);
     }
 
@@ -282,7 +282,7 @@ public sealed class RestoreFromTests : IDisposable
             await RunAsync(old.Master, "CREATE DATABASE early");
             await old.Master.StopAsync();
             old.Master.Start(Options);
-            await old.WaitUntilAsync("there is a backup", async () => Tars.Length > 0 && await old.Master.IsReadyAsync());
+            await old.WaitUntilAsync("there is a backup", async () => Lists.Length > 0 && await old.Master.IsReadyAsync());
             return old;
         }
         catch

@@ -116,7 +116,7 @@ public sealed class UpgradeTests(ITestOutputHelper output)
             "--archive-every",
             "1s"
         );
-        await cluster.WaitUntilAsync("there is a backup", () => cluster.Files.Any(file => Path.GetExtension(file) == ".tar"));
+        await cluster.WaitUntilAsync("there is a backup", () => cluster.Files.Any(file => Path.GetExtension(file) is ".tar" or ".list"));
         string[] schema =
         [
             "CREATE DATABASE till",

@@ -68,7 +68,7 @@ public sealed class EmbeddedBackupTests : IDisposable
         {
             await first.StartAsync();
             await Wait.UntilAsync("there is a backup", () =>
-                Directory.Exists(backups) && Directory.GetFiles(backups, "distdb-*.tar").Length > 0
+                Directory.Exists(backups) && Directory.GetFiles(backups, "distdb-*.list").Length > 0
             );
             await using var connection = Connect(first);
             await connection.ExecuteAsync("CREATE TABLE notes AS SELECT 'only in the archive' AS text");

@@ -1,4 +1,4 @@
-import { Autocomplete, Button, Group, Modal, SegmentedControl, Stack, Text, TextInput } from '@mantine/core'
+import { Autocomplete, Button, Checkbox, Group, Modal, SegmentedControl, Stack, Text, TextInput } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useState, type FormEvent } from 'react'
 import { FileError, UnreachableError } from '../../api/errors'
@@ -17,7 +17,7 @@ const points = [
   { value: 'last', label: 'End of archive' },
 ]
 
-/** Creates a database from a stored backup, or (null) as of a point in time. */
+/** Creates or replaces a database from a stored backup, or (null) as of a point in time. */
 export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onClose: () => void }) {
   const connection = useConnection()
   const master = useMasterOrigin()
@@ -27,28 +27,33 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
   const [point, setPoint] = useState('time')
   const [time, setTime] = useState('')
   const [entry, setEntry] = useState('')
+  // The confirmation is for one name, so that it does not apply to another one that is typed later.
+  const [replaced, setReplaced] = useState<string | null>(null)
+  const [withTokens, setWithTokens] = useState(false)
   const { isBusy, error, run } = useAction()
   const name = typedName ?? `${source}_restored`
   const isTaken = names.includes(name.toLowerCase())
+  const replaces = isTaken && replaced === name
   const restore = async () => {
     const what = backup
       ? { backup: backup.name }
       : { at: point === 'time' ? new Date(time).toISOString() : point === 'entry' ? entry : 'last' }
-    const { database, index, warnings } = await connection
+    const { database, index, warnings, tokens } = await connection
       .request<RestoreAnswer>('/backups/restore?forward=true', {
         method: 'POST',
         ...(master !== null && { base: master }),
-        body: { database: name, source, ...what },
+        body: { database: name, source, ...what, ...(replaces && { replace: true }), ...(withTokens && { tokens: true }) },
         isLong: true,
       })
       .catch((e: unknown) => {
         throw e instanceof UnreachableError
-          ? new FileError('Restore interrupted', `The master does not respond. "${name}" is either complete or missing. Check it.`)
+          ? new FileError('Restore interrupted', `The master does not respond. "${name}" is either restored or unchanged. Check it.`)
           : e
       })
     warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
     await showSchemaChange(connection, database, index)
-    notifications.show({ color: 'green', message: `Database "${database}" restored` })
+    const valid = tokens?.length ? `, with the tokens ${tokens.join(', ')}` : ''
+    notifications.show({ color: 'green', message: `Database "${database}" restored${valid}` })
     return ['data', database]
   }
   const submit = async (event: FormEvent) => {
@@ -105,14 +110,28 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
             spellCheck={false}
           />
           <TextInput
-            label="Name of the new database"
-            description="No existing database changes."
+            label="Restore as"
+            description="A new name, or its own to undo a mistake."
             value={name}
-            error={isTaken && !isBusy ? 'This database exists. Choose another name.' : null}
+            error={isTaken && !replaces && !isBusy ? 'This database exists. Choose another name, or replace it.' : null}
             onChange={event => setName(event.currentTarget.value)}
             required
             autoComplete="off"
             spellCheck={false}
+          />
+          {isTaken && (
+            <Checkbox
+              color="red"
+              label={`Replace "${name}", and lose its current data`}
+              checked={replaces}
+              onChange={event => setReplaced(event.currentTarget.checked ? name : null)}
+            />
+          )}
+          <Checkbox
+            label="Bring back its tokens"
+            description="Those that were only for this database become valid again, even if they were revoked since."
+            checked={withTokens}
+            onChange={event => setWithTokens(event.currentTarget.checked)}
           />
           {isBusy && (
             <Text size="sm" role="status">
@@ -124,7 +143,7 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
             <Button variant="default" disabled={isBusy} onClick={onClose}>
               Cancel
             </Button>
-            <Button type="submit" disabled={isTaken} loading={isBusy}>
+            <Button type="submit" disabled={isTaken && !replaces} loading={isBusy}>
               Restore
             </Button>
           </Group>

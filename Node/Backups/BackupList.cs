@@ -1,0 +1,127 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
+
+namespace DistDb.Node.Backups;
+
+/// <summary>A database in a <see cref="BackupList"/>.</summary>
+/// <param name="Position">The last entry that had changed it when its object was made.</param>
+/// <param name="ForeignKeys">Whether it enforces foreign keys.</param>
+/// <param name="Node">The node that has made its object.</param>
+/// <param name="CopyIndex">That node's <see cref="Replication.Transfers.DatabaseVersion.CopyIndex"/> then.</param>
+/// <param name="Object">Its backup; null if none has succeeded since it was created.</param>
+/// <param name="Gap">Set if the object is not as of the list's entry.</param>
+internal sealed record ListedDatabase(
+    string Name,
+    long Position,
+    bool ForeignKeys,
+    int Node,
+    long CopyIndex,
+    BackupObject? Object = null,
+    BackupGap? Gap = null
+);
+
+/// <summary>The backup of a database has failed. The archive after an earlier entry must make up for that.</summary>
+/// <param name="Index">The entry as of which its object is valid; without an object, the one before its creation.</param>
+/// <param name="TimeMs">The time of that entry, in milliseconds since 1970 UTC; 0 without an object.</param>
+/// <param name="Reason">Why the last attempt has failed.</param>
+internal sealed record BackupGap(long Index, long TimeMs, string Reason);
+
+/// <summary>
+/// A scheduled backup: all databases and tokens as of one log entry, in objects that it shares with other backups (ADR 50).
+/// <code>
+/// line 1    "distdb backup list 1 ", and the SHA-256 of the rest in hexadecimal
+/// line 2    this record as JSON
+/// </code>
+/// </summary>
+/// <param name="Point">The entry, as the description of <c>main</c>.</param>
+/// <param name="Tokens">The <see cref="TokenFile"/>.</param>
+/// <param name="Databases">The databases, sorted by name.</param>
+/// <param name="Key">The id of the key that encrypts its objects, except those with a gap; null for none.</param>
+internal sealed partial record BackupList(
+    BackupDescription Point,
+    BackupObject Tokens,
+    IReadOnlyList<ListedDatabase> Databases,
+    string? Key = null
+)
+{
+    private const string Signature = "distdb backup list ";
+
+    /// <summary>The names of all its objects.</summary>
+    [JsonIgnore]
+    public IEnumerable<string> Objects => Databases.Select(database => database.Object?.Name).OfType<string>().Append(Tokens.Name);
+
+    /// <summary>The entry after which it needs the archive.</summary>
+    [JsonIgnore]
+    public long OldestIndex => Databases.Min(database => database.Gap?.Index) ?? Point.Index;
+
+    /// <summary>Reads a file that is not encrypted; null if it is another kind of file.</summary>
+    /// <exception cref="InvalidDataException">It is damaged, or of a later version.</exception>
+    /// <exception cref="IOException">It cannot be read.</exception>
+    public static BackupList? Read(string path)
+    {
+        using var file = File.OpenRead(path);
+        var header = new byte[HeaderOf(new byte[SHA256.HashSizeInBytes]).Length];
+        _ = file.ReadAtLeast(header, header.Length, throwOnEndOfStream: false);
+        if (!header.AsSpan().StartsWith(Encoding.ASCII.GetBytes(Signature)))
+        {
+            return null;
+        }
+
+        if (!header.AsSpan().SequenceEqual(HeaderOf(SHA256.HashData(file))))
+        {
+            throw new InvalidDataException("The list is damaged, or was written by a later version of DistDb.");
+        }
+
+        try
+        {
+            // Only known names are accepted, so that no file is read or written outside of its folder.
+            file.Position = header.Length;
+            return
+                JsonSerializer.Deserialize(file, ListJson.Default.BackupList) is { } list
+                && list.Databases.All(one =>
+                    one is not (null or { Object: null, Gap: null })
+                    && DatabaseName.TryParse(one.Name, out var name)
+                    && name.Value == one.Name
+                )
+                && list.Databases.DistinctBy(one => one.Name).Count() == list.Databases.Count
+                && list.Objects.All(name => BackupObject.OriginOf(name) is not null)
+                ? list
+                : throw new InvalidDataException("The list has an invalid name.");
+        }
+        catch (JsonException e)
+        {
+            throw new InvalidDataException($"The list is invalid: {e.Message}", e);
+        }
+    }
+
+    /// <summary>The content of its file.</summary>
+    public byte[] ToBytes()
+    {
+        var json = JsonSerializer.SerializeToUtf8Bytes(this, ListJson.Default.BackupList);
+        return [.. HeaderOf(SHA256.HashData(json)), .. json];
+    }
+
+    /// <summary>Names the first databases whose backups have failed, as a clause; null if there are none.</summary>
+    public string? DescribeGaps() =>
+        Databases.Where(database => database.Gap is not null).ToList() is [var first, ..] failed
+            ? $"{failed.Count} of {Databases.Count} databases were not backed up: "
+                + NameList.Abbreviate([.. failed.Select(one => one.Name)])
+                + $". The reason for {first.Name}: "
+                + first.Gap!.Reason.TrimEnd('.')
+            : null;
+
+    private static byte[] HeaderOf(byte[] hash) => Encoding.ASCII.GetBytes($"{Signature}1 {Convert.ToHexStringLower(hash)}\n");
+
+    [JsonSourceGenerationOptions(
+        PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower,
+        DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+        RespectNullableAnnotations = true,
+        RespectRequiredConstructorParameters = true
+    )]
+    [JsonSerializable(typeof(BackupList))]
+    private sealed partial class ListJson : JsonSerializerContext;
+}

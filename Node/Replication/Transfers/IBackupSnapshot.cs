@@ -1,0 +1,35 @@
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
+
+namespace DistDb.Node.Replication.Transfers;
+
+/// <summary>A database at the entry of a backup.</summary>
+/// <param name="Backup">Describes its backup.</param>
+/// <param name="Creation">The entry that has created it; <see cref="long.MaxValue"/> or a later entry if it was dropped meanwhile.</param>
+/// <param name="Position">The last entry that has changed it.</param>
+/// <param name="CopyIndex">The entry at which this node last got it from another one, as in a repair; 0 if it never has.</param>
+internal sealed record DatabaseVersion(BackupDescription Backup, long Creation, long Position, long CopyIndex)
+{
+    public string Name => Backup.Database;
+}
+
+/// <summary>Databases as of one log entry, whose backups are written one at a time. Not thread safe.</summary>
+internal interface IBackupSnapshot : IDisposable
+{
+    /// <summary>The databases, sorted by name.</summary>
+    IReadOnlyList<DatabaseVersion> Databases { get; }
+
+    /// <summary>The tokens at the same entry.</summary>
+    TokenSet Tokens { get; }
+
+    /// <summary>Whether the cluster may have nodes of version 0.4, or return to that version.</summary>
+    bool IsBeforeUpgrade { get; }
+
+    /// <summary>Releases a database that needs no backup. Call it before the first <see cref="Write"/>.</summary>
+    void Skip(DatabaseVersion database);
+
+    /// <summary>Writes the <see cref="BackupFile"/> of a database as <c>&lt;database&gt;.db</c>, and returns its path.</summary>
+    /// <param name="folder">The same folder in all calls. It also gets temporary files.</param>
+    /// <exception cref="Exception">This database has failed; see <see cref="Database.Comparison.PinnedDatabases.IsOfStorage"/>.</exception>
+    string Write(DatabaseVersion database, string folder, CancellationToken cancellation);
+}
