@@ -51,6 +51,8 @@ internal sealed class HostileSession(Tenant tenant, IReadOnlyList<HttpClient> ht
         ["feeds"] = s => s.FollowAsync(),
         ["readers"] = s => s.ReadBesideUpdatesAsync(),
         ["schema"] = s => s.ChangeSchemaAsync(),
+        ["columns"] = s => s.DefineColumnsAsync(),
+        ["records"] = s => s.RunAsync(s.Pick("UPDATE distdb_migrations SET checksum = random()", "DELETE FROM distdb_migrations")),
         ["listings"] = s =>
             s.RepeatAsync(16, () =>
                 s.SendAsync(
@@ -374,4 +376,37 @@ internal sealed class HostileSession(Tenant tenant, IReadOnlyList<HttpClient> ht
 
     private static string? Member(string? json, string name) =>
         json is ['{', ..] && JsonElement.Parse(json).TryGetProperty(name, out var member) ? member.GetString() : null;
+
+    /// <summary>Adds expressions to rows that exist, so that only checks and copies of the file evaluate them.</summary>
+    private async Task DefineColumnsAsync()
+    {
+        var table = $"odd{Size(3)}";
+        var expression = Pick(
+            "g",
+            "json(v || 'x')",
+            "no_such_function(v)",
+            "zeroblob(2e9 + v)",
+            $"length(hex(zeroblob({Size(8 << 20)} + v)))"
+        );
+        string[] statements =
+        [
+            $"DROP TABLE IF EXISTS {table}",
+            $"CREATE TABLE {table} AS {Numbers} SELECT i AS v FROM n LIMIT {Size(50_000)}",
+            $"ALTER TABLE {table} ADD g {Pick("", "TEXT")} AS ({expression})",
+            Pick($"CREATE INDEX i_{table} ON {table}(g) WHERE v < 3", $"ALTER TABLE {table} ADD h AS (g) REFERENCES {table}(v)"),
+        ];
+        foreach (var query in statements)
+        {
+            await SendAsync(
+                http[0],
+                "/query",
+                new
+                {
+                    command = "exec",
+                    database = Database,
+                    query,
+                }
+            );
+        }
+    }
 }

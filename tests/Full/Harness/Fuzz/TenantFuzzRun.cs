@@ -45,7 +45,8 @@ internal sealed class TenantFuzzRun
         var settings =
             $"--timeout 4s --transaction-idle 3s --max-body {HostileSession.BodyBytesMax} --max-result {16 * MiB} "
             + $"--request-memory {RequestMemory} --statement-memory {StatementMemory} --max-pending-bytes {PendingBytes} "
-            + $"--max-database {16 * MiB} --changes-bytes {4 * MiB} --log-tail-bytes {8 * MiB} --verify-every 0";
+            + $"--max-database {16 * MiB} --changes-bytes {4 * MiB} --log-tail-bytes {8 * MiB} --verify-every 0 "
+            + TenantOperator.Settings;
         List<SmallDisk> disks = [];
         var environments = Enumerable.Range(0, 3).Select(_ => Tenant.Environment.ToDictionary()).ToList();
         await using var cluster = ProcessCluster.Create(2, _ => settings.Split(' '), id => environments[id]);
@@ -82,6 +83,7 @@ internal sealed class TenantFuzzRun
 
     private async Task<FuzzReport> RunAsync(Tenant hostile, Tenant second, Action<string> progress)
     {
+        var admin = new TenantOperator(_cluster, hostile, Count, Find);
         List<HttpClient> http =
         [
             .. _cluster.Nodes.Select(node => new HttpClient(
@@ -94,8 +96,9 @@ internal sealed class TenantFuzzRun
         try
         {
             await Task.WhenAll([
-                .. Enumerable.Range(0, _options.LaneCount).Select(_ => Task.Run(() => AttackAsync(hostile, http))),
+                .. Enumerable.Range(0, _options.LaneCount).Select(_ => Task.Run(() => AttackAsync(admin, http))),
                 .. _cluster.Nodes.Select(node => Task.Run(() => WorkAsync(second, node))),
+                Task.Run(() => OperateAsync(admin)),
                 Task.Run(() => WatchAsync(progress)),
             ]);
         }
@@ -116,7 +119,7 @@ internal sealed class TenantFuzzRun
         return new(_options.Seed, _answers.Values.Sum(), _answers.ToDictionary(), [.. _findings]);
     }
 
-    private async Task AttackAsync(Tenant tenant, IReadOnlyList<HttpClient> http)
+    private async Task AttackAsync(TenantOperator admin, IReadOnlyList<HttpClient> http)
     {
         var names = _options.Sessions.Count > 0 ? _options.Sessions : [.. HostileSession.Names];
         while (GoesOn)
@@ -127,7 +130,7 @@ internal sealed class TenantFuzzRun
             // Each period has only a few kinds. With all at once, slow reads would hold the token's readers, and little else would run.
             var period = new Random(unchecked(_options.Seed + (position / PeriodLength)));
             var name = period.GetItems<string>([.. names], PeriodKindCount)[random.Next(PeriodKindCount)];
-            await new HostileSession(tenant, http, random, Report).SendAsync(name);
+            await new HostileSession(admin.Hostile, http, random, Report).SendAsync(name);
 
             void Report(int status, string code)
             {
@@ -174,6 +177,21 @@ internal sealed class TenantFuzzRun
             && !answer.Text.Contains("\"error\"", StringComparison.Ordinal)
                 ? answer
                 : throw new InvalidDataException($"{answer.Status} {answer.Text[..Math.Min(answer.Text.Length, 600)]}");
+    }
+
+    private async Task OperateAsync(TenantOperator admin)
+    {
+        while (GoesOn)
+        {
+            try
+            {
+                await admin.RunRoundAsync();
+            }
+            catch (Exception e) when (e is TimeoutException or InvalidOperationException)
+            {
+                Find($"the operator: {e.Message.Split('\n')[0]}");
+            }
+        }
     }
 
     private async Task WatchAsync(Action<string> progress)
