@@ -27,7 +27,7 @@ internal sealed class CopyRecords
     private readonly SortedDictionary<string, Copy> _copies = new(StringComparer.Ordinal);
     private bool _isChanged;
 
-    // Null after a change. It is asked for many times a second, and there may be thousands of copies.
+    // Null if it must be computed again. It is asked for many times a second, and there may be thousands of copies.
     private bool? _hasUnconfirmed;
     private bool _hasUnstoredConfirmation;
 
@@ -107,7 +107,16 @@ internal sealed class CopyRecords
         var (copy, exists) = (new Copy(index, origin, isComplete), File.Exists(_path));
         lock (_lock)
         {
-            (_copies[name], _isChanged, _hasUnconfirmed) = (copy, _isChanged || !exists, null);
+            if (origin != 0)
+            {
+                _hasUnconfirmed = true;
+            }
+            else if (_copies.GetValueOrDefault(name).Origin != 0)
+            {
+                _hasUnconfirmed = null;
+            }
+
+            (_copies[name], _isChanged) = (copy, _isChanged || !exists);
         }
 
         if (exists)

@@ -28,6 +28,7 @@ internal sealed partial class CopyTurns(
     private const long AvoidedMs = 10_000;
 
     private readonly Dictionary<string, (IReadOnlyList<NodeId> Peers, long SinceMs)> _avoided = [];
+    private long _prunedAtMs = time.GetTickMs();
 
     // Lower is asked sooner: first the peer that has sent a file last, and last the one that was silent last. Others have 0.
     private readonly Dictionary<NodeId, long> _ranks = [];
@@ -52,9 +53,14 @@ internal sealed partial class CopyTurns(
     /// <summary>Does not ask some peers for a file for a while. It replaces the peers of an earlier call.</summary>
     public void Avoid(string name, IReadOnlyList<NodeId> peers)
     {
-        foreach (var (expired, _) in _avoided.Where(file => !IsRecent(file.Value.SinceMs)))
+        // Not at each call: a new node installs thousands of copies before the first one expires.
+        if (!IsRecent(_prunedAtMs))
         {
-            _avoided.Remove(expired);
+            _prunedAtMs = time.GetTickMs();
+            foreach (var (expired, _) in _avoided.Where(file => !IsRecent(file.Value.SinceMs)))
+            {
+                _avoided.Remove(expired);
+            }
         }
 
         if (peers.Count == 0)

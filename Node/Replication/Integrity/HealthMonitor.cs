@@ -19,6 +19,12 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
         StringComparer.Ordinal
     );
 
+    private volatile ImmutableSortedDictionary<string, FileHealth> _faulty = ImmutableSortedDictionary.Create<string, FileHealth>(
+        StringComparer.Ordinal
+    );
+
+    private volatile int _outdatedCount;
+
     // The sum of all files. The Raft loop asks at each tick, and a new node lacks thousands of databases.
     private volatile int _trouble;
     private TaskCompletionSource _nextChange = runtime.NewCompletion();
@@ -34,6 +40,12 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// going through 50,000 forty times a second would take the processor that it needs to copy them.
     /// </summary>
     public IReadOnlyDictionary<string, FileHealth> Contested => _contested;
+
+    /// <summary>Those of the <see cref="Files"/> that are disputed or serve no clients, except the outdated ones.</summary>
+    public IReadOnlyDictionary<string, FileHealth> Faulty => _faulty;
+
+    /// <summary>How many of the <see cref="Files"/> are outdated.</summary>
+    public int OutdatedCount => _outdatedCount;
 
     /// <summary>
     /// How badly this node is suited to lead: 0 if no file is in doubt, and <see cref="int.MaxValue"/> if the cluster's is.
@@ -85,6 +97,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             _files = next == FileHealth.Good ? _files.Remove(name) : _files.SetItem(name, next);
             var isContested = next is { Divergence: not null } or { IsDisputed: true } or { State: ContentState.Outvoted };
             _contested = isContested ? _contested.SetItem(name, next) : _contested.Remove(name);
+            var isFaulty = !next.IsOutdated && (next.IsDisputed || !next.CanServe);
+            _faulty = isFaulty ? _faulty.SetItem(name, next) : _faulty.Remove(name);
+            _outdatedCount += (next.IsOutdated ? 1 : 0) - (current.IsOutdated ? 1 : 0);
             _trouble += next.Trouble - current.Trouble;
             (changed, _nextChange) = (_nextChange, runtime.NewCompletion());
         }

@@ -21,15 +21,20 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
                 return IsFine(health.Of(DatabaseName.Cluster)) ? null : Describe(DatabaseName.Cluster);
             }
 
-            // A fault comes first, and then the copy that is in progress.
+            // A fault comes first, and then the copy that is in progress. A new node has too many outdated files to sort them all.
             var current = requests.Current;
-            var failing = health.Files.Where(f => !IsFine(f.Value)).ToList();
-            var files = failing.OrderBy(f => (f.Value.IsOutdated, f.Key != current)).Take(DatabasesMax).ToList();
+            var failing = health.Faulty.Concat(health.Files.Where(f => f.Value.IsOutdated).Take(DatabasesMax)).ToList();
+            if (current is not null && health.Of(current) is { IsOutdated: true } arriving)
+            {
+                failing.Add(new(current, arriving));
+            }
+
+            var files = failing.DistinctBy(f => f.Key).OrderBy(f => (f.Value.IsOutdated, f.Key != current)).Take(DatabasesMax).ToList();
             return files is [var (first, worst), ..]
                 ? Describe(first) with
                 {
                     Databases = [.. files.Select(file => file.Key)],
-                    DatabaseCount = failing.Count,
+                    DatabaseCount = Math.Max(files.Count, health.Faulty.Count + health.OutdatedCount),
                     CatchingUp = worst.IsOutdated && !requests.IsStalled,
                 }
                 : null;
