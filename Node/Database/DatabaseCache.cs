@@ -214,6 +214,40 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         return ReplicaState.Read(connection);
     }
 
+    /// <summary>Reads the whole file of a small, closed database. That is much cheaper than opening it.</summary>
+    /// <param name="index">The last entry that the file must have.</param>
+    /// <returns>Null if it is open, is too large, has a write-ahead log, or is not as expected. Opening it reports any damage.</returns>
+    public byte[]? TryReadClosed(string name, long index, int bytesMax)
+    {
+        ClosedFile? closed;
+        using (_runtime.Enter(_lock))
+        {
+            if (!IsOpen || Find(name) is not null || _changing.ContainsKey(name) || list.Missing.ContainsKey(name))
+            {
+                return null;
+            }
+
+            closed = _closed.TryGetValue(name, out var known) ? known : null;
+            Detach(name);
+        }
+
+        try
+        {
+            var path = PathOf(name);
+            var stamp = FileStamp.Of(path);
+            var isUsable = stamp.ByteCount <= bytesMax && stamp == (closed?.Stamp ?? stamp) && !File.Exists(path + "-wal");
+            return isUsable && DatabaseFile.ReadPosition(path).Index == index ? File.ReadAllBytes(path) : null;
+        }
+        catch (Exception e) when (e is StorageFailedException or IOException)
+        {
+            return null;
+        }
+        finally
+        {
+            EndChange(name, null, closed);
+        }
+    }
+
     /// <summary>Deletes a database. Queries that still read it receive an error.</summary>
     /// <exception cref="IOException">A file cannot be deleted.</exception>
     public void Delete(string name)
@@ -282,11 +316,31 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 DatabaseFile.MoveTo(PathOf(name), quarantine);
             }
 
-            DatabaseFile.Delete(PathOf(name));
+            // A new node has none of its thousands of files, and must not sync the folder for each.
+            if (DatabaseFile.HasAnyPart(PathOf(name)))
+            {
+                DatabaseFile.Delete(PathOf(name));
+            }
         }
         finally
         {
             EndChange(name, null, null);
+        }
+    }
+
+    /// <summary>Gives a database a file again after <see cref="Remove"/>. It is opened and checked at its first use.</summary>
+    /// <inheritdoc cref="FileReplacement.Add"/>
+    public void Add(string name, string closedFile)
+    {
+        var old = BeginChange(name);
+        try
+        {
+            old?.CloseForReplacement();
+            FileReplacement.Add(PathOf(name), closedFile);
+        }
+        finally
+        {
+            EndChange(name, null, new(FileStamp.Of(PathOf(name)), IsChecked: false));
         }
     }
 
@@ -499,7 +553,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             throw DatabaseFile.Damaged(path, "it was deleted, replaced or changed by another program while this node was running");
         }
 
-        var database = Open(name, isChecked: closed is { HasFault: false });
+        var database = Open(name, isChecked: closed is { IsChecked: true });
         if (database.Writer.AppliedIndex < list.PositionOf(name))
         {
             database.Dispose();
@@ -610,7 +664,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
         finally
         {
-            ClosedFile? closed = isClosed ? new(FileStamp.Of(PathOf(database.Name)), database.Writer.Fault is not null) : null;
+            ClosedFile? closed = isClosed ? new(FileStamp.Of(PathOf(database.Name)), database.Writer.Fault is null) : null;
             EndChange(database.Name, isClosed ? null : database, closed);
         }
 
@@ -694,6 +748,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <param name="Stamp">The stamp that it must have when it is opened again.</param>
-    /// <param name="HasFault">Whether it had a <see cref="DatabaseWriter.Fault"/>.</param>
-    private readonly record struct ClosedFile(FileStamp Stamp, bool HasFault);
+    /// <param name="IsChecked">Whether it is known to have no <see cref="DatabaseWriter.Fault"/>.</param>
+    private readonly record struct ClosedFile(FileStamp Stamp, bool IsChecked);
 }

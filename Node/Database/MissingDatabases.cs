@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Disk;
@@ -95,6 +96,40 @@ internal sealed class MissingDatabases(
     {
         Directory.CreateDirectory(OutdatedFolder);
         FolderSync.Flush(databases.Folder);
+    }
+
+    /// <summary>
+    /// Whether <see cref="InstallCurrent"/> may be used: the database is outdated, and its copy is at its last entry. Never for
+    /// <c>main</c>, which is opened at once, so that its lock keeps other programs out.
+    /// </summary>
+    /// <param name="timeMs">The time of the copy's last entry, in milliseconds since 1970 UTC.</param>
+    public bool IsCurrent(string name, string closedFile, out long timeMs)
+    {
+        timeMs = 0;
+        if (!All[name].IsOutdated || name == DatabaseName.Main.Value)
+        {
+            return false;
+        }
+
+        try
+        {
+            (var index, timeMs) = DatabaseFile.ReadPosition(closedFile);
+            return index == list.PositionOf(name) && index >= list.CreationOf(name);
+        }
+        catch (StorageFailedException)
+        {
+            // TryInstall reports what is wrong with it.
+            return false;
+        }
+    }
+
+    /// <summary>Moves a copy that <see cref="IsCurrent"/> into place, without opening it. It is on disk when this returns.</summary>
+    /// <exception cref="IOException">The storage failed: the node must stop.</exception>
+    public void InstallCurrent(string name, string closedFile, long timeMs)
+    {
+        databases.Add(name, closedFile);
+        noteTime(timeMs);
+        list.SetSynced(name, list.PositionOf(name));
     }
 
     /// <summary>Puts a copy in the place of a missing database, and has it catch up. Nothing else can use it before it has.</summary>

@@ -367,6 +367,26 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    public async Task A_new_node_installs_current_copies_without_a_write_ahead_log()
+    {
+        await using var cluster = await StartAsync();
+        await DoAsync(cluster, 0, "b", "CREATE TABLE several_chunks AS SELECT randomblob(300000)");
+        await OutrunAsync(cluster);
+        await StopAllAsync(cluster, _ => { });
+        await StartAllAsync(cluster);
+        List<string> synced = [];
+
+        await cluster.JoinAsync(3);
+        cluster.Machines[3].Disk.HasSynced += path => synced.Add(Path.GetFileName(path));
+        await cluster.UntilAsync(() => cluster[3].Readiness.IsReady, "the new node has all databases");
+
+        synced.Where(file => file.StartsWith("b.db", StringComparison.Ordinal)).Should().Equal("b.db", "b.db.draft");
+        await WriteAsync(cluster, 0, "b");
+        await RequireHealedAsync(cluster, "b", 1);
+        cluster.QuarantineFiles(3).Should().BeEmpty();
+    }
+
+    [Scenario]
     public async Task A_long_write_delays_only_the_copy_of_its_database()
     {
         await using var cluster = await StartAsync();

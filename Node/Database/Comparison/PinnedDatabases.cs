@@ -111,6 +111,22 @@ internal sealed class PinnedDatabases(
         }
     }
 
+    /// <summary>Reads and releases a database if it is small, closed and unchanged since the entry. Otherwise returns null.</summary>
+    public byte[]? TryReadClosed(string name, int bytesMax)
+    {
+        using (_runtime.Enter(_lock))
+        {
+            var isUnchanged = _unopened.Contains(name) && _positions[name] <= Index;
+            if (!isUnchanged || databases.TryReadClosed(name, _positions[name], bytesMax) is not { } bytes)
+            {
+                return null;
+            }
+
+            _unopened.Remove(name);
+            return bytes;
+        }
+    }
+
     /// <summary>Closes a database that is no longer needed.</summary>
     public void Release(string name)
     {

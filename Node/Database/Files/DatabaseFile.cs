@@ -65,6 +65,9 @@ internal static class DatabaseFile
     public static StorageFailedException TooOld(string path, long index) =>
         Damaged(path, $"it lacks entry {index}, so another program has truncated it or put an older copy there");
 
+    /// <summary>Whether a database's file exists, or one of SQLite's files next to it.</summary>
+    public static bool HasAnyPart(string path) => _suffixes.Any(suffix => File.Exists(path + suffix));
+
     /// <summary>Deletes a closed database and SQLite's files next to it. The deletion is on disk when this returns.</summary>
     /// <exception cref="IOException">A file cannot be deleted.</exception>
     public static void Delete(string path)

@@ -20,14 +20,20 @@ internal static class FileReplacement
     /// <param name="path">The database's file.</param>
     /// <param name="closedFile">The new file, without a write-ahead log.</param>
     /// <exception cref="IOException">It failed; the next start has the old or the new content.</exception>
-    public static void Commit(string path, string closedFile)
+    public static void Commit(string path, string closedFile) => Move(closedFile, DraftOf(path), path + CommittedSuffix);
+
+    /// <summary>Puts a file in place if there is no old content, so that one rename is safe. It is on disk when this returns.</summary>
+    /// <param name="closedFile">The new file, without a write-ahead log. It is moved.</param>
+    /// <exception cref="IOException">It failed; the next start has the whole file or none.</exception>
+    public static void Add(string path, string closedFile)
     {
-        // From another disk, the file is copied, which is not atomic.
-        var draft = DraftOf(path);
-        FileRemoval.Replace(closedFile, draft);
-        DurableFile.Flush(draft);
-        FileRemoval.Replace(draft, path + CommittedSuffix);
-        FolderSync.Flush(Path.GetDirectoryName(path)!);
+        // Another program may have put files there, and SQLite would apply their write-ahead log.
+        if (DatabaseFile.HasAnyPart(path))
+        {
+            DatabaseFile.Delete(path);
+        }
+
+        Move(closedFile, DraftOf(path), path);
     }
 
     /// <summary>
@@ -61,5 +67,14 @@ internal static class FileReplacement
         {
             FileRemoval.Delete(draft);
         }
+    }
+
+    private static void Move(string closedFile, string draft, string target)
+    {
+        // From another disk, the file is copied, which is not atomic.
+        FileRemoval.Replace(closedFile, draft);
+        DurableFile.Flush(draft);
+        FileRemoval.Replace(draft, target);
+        FolderSync.Flush(Path.GetDirectoryName(target)!);
     }
 }

@@ -80,7 +80,7 @@ internal sealed partial class RepairCoordinator(
         var awaitsOperator = health.Contested.Values.Any(file => file.State == ContentState.Outvoted);
 
         // While outdated databases arrive, a verification of all could not confirm this node.
-        var isCatchingUp = requests.Current is { } name && health.Of(name).IsOutdated && !isLeader;
+        var isCatchingUp = requests.Current is not null && health.OutdatedCount > 0 && !isLeader;
         return !awaitsOperator && !isCatchingUp;
     }
 
@@ -204,24 +204,7 @@ internal sealed partial class RepairCoordinator(
         if (databases.Missing.Contains(name))
         {
             Invariant.Check(!health.CanServe(name), "a missing file serves no client");
-
-            // Until it has caught up, the copy lacks entries that a start would not apply.
-            copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: false);
-            try
-            {
-                isInstalled = databases.Missing.TryInstall(name, snapshot.Path, tryCatchUp);
-            }
-            catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
-            {
-                LogDamagedCopy(name, e.Message);
-            }
-            catch (Exception e) when (InternalErrors.IsBug(e))
-            {
-                // The copy is deleted. The next one includes the entry that this node cannot apply.
-                errors.Log(name, e);
-            }
-
-            copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: true);
+            isInstalled = TryInstallCurrent(snapshot) || TryInstallAndCatchUp(snapshot, tryCatchUp);
         }
 
         if (!isInstalled)
@@ -344,6 +327,44 @@ internal sealed partial class RepairCoordinator(
         requests.WantAll(cluster.MinIndex);
         LogMovedAside("all databases were", cluster.QuarantineFolder!);
         ReportIfBeyondRepair(DatabaseName.Cluster);
+    }
+
+    /// <summary>Installs a copy that lacks no entry, as most do when a node catches up. Returns false for any other.</summary>
+    private bool TryInstallCurrent(ReceivedSnapshot snapshot)
+    {
+        if (!databases.Missing.IsCurrent(snapshot.Database, snapshot.Path, out var timeMs))
+        {
+            return false;
+        }
+
+        // The record comes first, or a crash could leave a copy that counts as a witness. A record without a file does no harm.
+        copies.Add(snapshot.Database, snapshot.Index, snapshot.Origin, isComplete: true);
+        databases.Missing.InstallCurrent(snapshot.Database, snapshot.Path, timeMs);
+        return true;
+    }
+
+    private bool TryInstallAndCatchUp(ReceivedSnapshot snapshot, Func<bool> tryCatchUp)
+    {
+        var (name, isInstalled) = (snapshot.Database, false);
+
+        // Until it has caught up, the copy lacks entries that a start would not apply.
+        copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: false);
+        try
+        {
+            isInstalled = databases.Missing.TryInstall(name, snapshot.Path, tryCatchUp);
+        }
+        catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
+        {
+            LogDamagedCopy(name, e.Message);
+        }
+        catch (Exception e) when (InternalErrors.IsBug(e))
+        {
+            // The copy is deleted. The next one includes the entry that this node cannot apply.
+            errors.Log(name, e);
+        }
+
+        copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: true);
+        return isInstalled;
     }
 
     private void OnInstalled(ReceivedSnapshot snapshot)

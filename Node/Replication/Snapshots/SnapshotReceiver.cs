@@ -418,7 +418,12 @@ internal sealed class SnapshotReceiver(
             }
 
             Dispose();
-            FolderSync.Flush(folder);
+            if (offer.Database == DatabaseName.Cluster)
+            {
+                // A start may complete its installation from this folder. It deletes the folders of databases.
+                FolderSync.Flush(folder);
+            }
+
             return new(folder, offer.Index, offer.Term, offer.Database)
             {
                 From = from,

@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
@@ -189,7 +190,10 @@ internal sealed class SnapshotSender(
         try
         {
             content = await source.PinAsync(name, request.MinIndex);
-            if (content?.Names is not [_] || source.CreateOffer(runtime.NextRandom(), to, name, content) is not var (offer, entries))
+            if (
+                content?.Names is not [_]
+                || source.CreateOffer(runtime.NextRandom(), to, name, content) is not var (offer, readPages, entries)
+            )
             {
                 return null;
             }
@@ -203,7 +207,9 @@ internal sealed class SnapshotSender(
                 }
 
                 _current.ForEach(s => s.IsOver |= s.To == to && s.Offer.Database == name && !s.HasBegun);
-                _current.Add(new(to, offer with { Origin = origin }, content, entries, runtime) { UsedAtMs = runtime.Time.GetTickMs() });
+                _current.Add(
+                    new(to, offer with { Origin = origin }, content, readPages, entries, runtime) { UsedAtMs = runtime.Time.GetTickMs() }
+                );
                 content = null;
                 instruments?.SnapshotMade(runtime.Time.GetElapsedTime(started));
                 return _current[^1];
@@ -224,6 +230,7 @@ internal sealed class SnapshotSender(
         NodeId to,
         SnapshotOffer offer,
         PinnedDatabases content,
+        Func<(FilePiece Piece, bool IsLast)> readPages,
         IEnumerable<ReadOnlyMemory<byte>> entries,
         NodeRuntime runtime
     ) : IDisposable
@@ -289,7 +296,7 @@ internal sealed class SnapshotSender(
                 return (offset, bytes);
             }
 
-            var (piece, isLast) = content.Open(offer.Database).ReadPages();
+            var (piece, isLast) = readPages();
             if (isLast)
             {
                 _entriesOffset = offer.ByteCount;

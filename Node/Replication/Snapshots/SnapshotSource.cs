@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
@@ -34,9 +35,10 @@ internal sealed class SnapshotSource(
 
     /// <summary>Begins to read a pinned file in chunks, and describes it.</summary>
     /// <returns>
-    /// The offer, and the pieces of its <see cref="SnapshotEntries"/>; null if this node lacks entries that the peer needs.
+    /// The offer, the pieces of the file, and those of its <see cref="SnapshotEntries"/>; null if this node lacks entries that the peer
+    /// needs.
     /// </returns>
-    public (SnapshotOffer Offer, IEnumerable<ReadOnlyMemory<byte>> Entries)? CreateOffer(
+    public (SnapshotOffer Offer, Func<(FilePiece Piece, bool IsLast)> ReadPages, IEnumerable<ReadOnlyMemory<byte>> Entries)? CreateOffer(
         ulong id,
         NodeId to,
         string name,
@@ -50,13 +52,13 @@ internal sealed class SnapshotSource(
             return null;
         }
 
-        var byteCount = content.Open(name).BeginPages(SnapshotSender.ChunkBytes);
+        var (byteCount, readPages) = BeginPages(name, content);
         var offer = new SnapshotOffer(id, name, index, log.TermAt(index), currentTerm(), byteCount)
         {
             Positions = name == DatabaseName.Cluster ? content.Positions : new Dictionary<string, long>(),
             EntryBytes = baseIndex < index ? SnapshotEntries.CountBytes(log, baseIndex, index) : 0,
         };
-        return (offer, SnapshotEntries.Encode(log, baseIndex, index));
+        return (offer, readPages, SnapshotEntries.Encode(log, baseIndex, index));
     }
 
     /// <summary>Has a file replaced if reading it has failed because it is damaged.</summary>
@@ -67,6 +69,26 @@ internal sealed class SnapshotSource(
         {
             // A comparison could not confirm this: it needs a majority, which may need this snapshot.
             onDamage(damaged, error.Message);
+        }
+    }
+
+    /// <summary>Returns the size of a file, and a function that reads its next piece.</summary>
+    private static (long ByteCount, Func<(FilePiece Piece, bool IsLast)> Read) BeginPages(string name, PinnedDatabases content)
+    {
+        // Most tenants are small and closed. Such a file takes no more memory than the chunks that a sender remembers anyway.
+        if (content.TryReadClosed(name, SnapshotSender.ChunksUnderWay * SnapshotSender.ChunkBytes) is not { } file)
+        {
+            return (content.Open(name).BeginPages(SnapshotSender.ChunkBytes), () => content.Open(name).ReadPages());
+        }
+
+        var offset = 0;
+        return (file.Length, ReadFromMemory);
+
+        (FilePiece, bool) ReadFromMemory()
+        {
+            var piece = new FilePiece(offset, file.AsMemory(offset, Math.Min(SnapshotSender.ChunkBytes, file.Length - offset)));
+            offset += piece.Bytes.Length;
+            return (piece, offset == file.Length);
         }
     }
 }
