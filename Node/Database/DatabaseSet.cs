@@ -663,6 +663,10 @@ internal sealed class DatabaseSet : IDisposable
         {
             _snapshots.Lose(name);
         }
+        else if (writer.Wal.IsTooLarge)
+        {
+            _snapshots.LoseIdle(name);
+        }
 
         // A backup of a large database could never complete if it were ended. While it runs, ending clients' reads would gain nothing.
         if (!_snapshots.HasOpened(name))

@@ -202,7 +202,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Holdings.FindBaseFor,
                 () => Raft.Leadership.Term
             );
-            _sender = new(source, transport.Send, LogSnapshotProblem, runtime, instruments);
+            _sender = new(source, transport.Send, peer => transport.StateOf(peer).IsConnected, LogSnapshotProblem, runtime, instruments);
             Repair.Withdrawn += _sender.Discard;
 
             // The leader's writes

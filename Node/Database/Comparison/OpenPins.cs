@@ -65,6 +65,15 @@ internal sealed class OpenPins(DatabaseCache databases, DatabaseList list)
         }
     }
 
+    /// <summary>As <see cref="Lose"/>, but only for snapshots that are <see cref="PinnedDatabases.IsIdle"/>.</summary>
+    public void LoseIdle(string name)
+    {
+        foreach (var snapshot in _open.Where(snapshot => snapshot.IsIdle))
+        {
+            snapshot.Lose(name);
+        }
+    }
+
     /// <summary>Ends all read snapshots, because the files are about to be closed.</summary>
     public void Close()
     {

@@ -61,6 +61,9 @@ internal sealed class PinnedDatabases(
     /// <summary>The last entry that has changed each of the databases. Valid after <see cref="Complete"/>.</summary>
     public IReadOnlyDictionary<string, long> Positions => _positions;
 
+    /// <summary>Whether its owner only waits for a peer, which may be dead. A write-ahead log that grows too large then ends it.</summary>
+    public bool IsIdle { get; set; }
+
     /// <summary>Makes it readable. Call it when the lanes of its databases have applied all entries up to <see cref="Index"/>.</summary>
     /// <param name="selected">The files that it includes, if the caller knows them. That saves a look at each of thousands.</param>
     public void Complete(IEnumerable<string>? selected = null)

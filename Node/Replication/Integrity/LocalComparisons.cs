@@ -286,7 +286,8 @@ internal sealed class LocalComparisons(
 
             if (comparison.Operation.Databases.Count == 1)
             {
-                comparison.Digest = digest;
+                // The file stays open until the slowest node has reported, but only to name the keys that differ.
+                (comparison.Digest, comparison.Content.IsIdle) = (digest, true);
             }
 
             return new(digest.Hash, digest.Damage, digest.HasAllRows);

@@ -15,11 +15,13 @@ namespace DistDb.Node.Replication.Snapshots;
 /// when they are requested, so it needs no room for a copy. Thread safe.
 /// </summary>
 /// <param name="send">Sends a message to a peer.</param>
+/// <param name="isConnected">Whether a peer is connected.</param>
 /// <param name="problem">Called with problems that an operator should know about.</param>
 /// <param name="instruments">Metrics, or null.</param>
 internal sealed class SnapshotSender(
     SnapshotSource source,
     Action<NodeId, PeerMessage> send,
+    Func<NodeId, bool> isConnected,
     Action<string> problem,
     NodeRuntime runtime,
     NodeInstruments? instruments = null
@@ -119,16 +121,19 @@ internal sealed class SnapshotSender(
         }
     }
 
-    /// <summary>Closes the snapshots that no peer needs any longer. Called regularly.</summary>
+    /// <summary>Closes the snapshots that no peer needs, and marks those of disconnected peers as idle. Called regularly.</summary>
     public void Sweep()
     {
         List<Snapshot> over;
+        Snapshot[] kept;
         lock (_lock)
         {
             over = _current.FindAll(s => _isDisposed || s.IsOver || runtime.Time.GetTickMs() - s.UsedAtMs > KeptUnusedMs);
             _current.RemoveAll(over.Contains);
+            kept = [.. _current];
         }
 
+        Array.ForEach(kept, snapshot => snapshot.Content.IsIdle = !isConnected(snapshot.To));
         over.ForEach(snapshot => snapshot.Dispose());
     }
 
@@ -248,6 +253,8 @@ internal sealed class SnapshotSender(
         public NodeId To => to;
 
         public SnapshotOffer Offer => offer;
+
+        public PinnedDatabases Content => content;
 
         public bool HasBegun => Volatile.Read(ref _readCount) > 0;
 

@@ -46,6 +46,7 @@ public sealed class SnapshotSenderTests : IDisposable
                 () => new(7)
             ),
             (_, message) => _sent.Enqueue(message),
+            _ => true,
             _problems.Enqueue,
             new(_time)
         );
