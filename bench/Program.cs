@@ -58,6 +58,7 @@ internal static class Program
             BulkCommand.Create(),
             LanesCommand.Create(),
             CatchUpCommand.Create(),
+            TenantsCommand.Create(),
             InProcessCommand.Create(),
         };
         root.SetTool(

@@ -19,8 +19,11 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     /// <summary>Further options for the nodes.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
-    /// <summary>The nodes' program. Default: <c>NATIVE_DISTDB</c> if it is set, otherwise the build beside the benchmark.</summary>
-    public string Executable { get; init; } =
+    /// <summary>The nodes' program.</summary>
+    public string Executable { get; init; } = DefaultExecutable;
+
+    /// <summary><c>NATIVE_DISTDB</c> if it is set, otherwise the build beside the benchmark.</summary>
+    public static string DefaultExecutable =>
         Environment.GetEnvironmentVariable("NATIVE_DISTDB") is { Length: > 0 } native
             ? native
             : Path.Combine(AppContext.BaseDirectory, "distdb");

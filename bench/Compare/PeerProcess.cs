@@ -95,6 +95,13 @@ internal sealed class PeerProcess : IDisposable
         _process.WaitForExit();
     }
 
+    /// <summary>Sends <c>SIGTERM</c> to the process, and waits for its exit.</summary>
+    public async Task StopAsync(CancellationToken cancellation)
+    {
+        await RunAsync(null, "sh", ["-c", FormattableString.Invariant($"kill {_process.Id}")], cancellation).ConfigureAwait(false);
+        await _process.WaitForExitAsync(cancellation).ConfigureAwait(false);
+    }
+
     public void Dispose()
     {
         if (!_process.HasExited)

@@ -9,14 +9,24 @@ internal static class Waiting
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
 
     /// <exception cref="ToolException">The condition is not true within two minutes, or a process exits first.</exception>
-    public static async Task UntilAsync(
+    public static Task UntilAsync(
         string what,
         Func<Task<bool>> condition,
         IEnumerable<PeerProcess> processes,
         CancellationToken cancellation
+    ) => UntilAsync(what, condition, processes, _timeout, _pause, cancellation);
+
+    /// <exception cref="ToolException">The condition is not true in time, or a process exits first.</exception>
+    public static async Task UntilAsync(
+        string what,
+        Func<Task<bool>> condition,
+        IEnumerable<PeerProcess> processes,
+        TimeSpan timeout,
+        TimeSpan pause,
+        CancellationToken cancellation
     )
     {
-        using var timeoutSource = new CancellationTokenSource(_timeout);
+        using var timeoutSource = new CancellationTokenSource(timeout);
         while (!await condition().ConfigureAwait(false))
         {
             cancellation.ThrowIfCancellationRequested();
@@ -30,10 +40,10 @@ internal static class Waiting
 
             if (timeoutSource.IsCancellationRequested)
             {
-                throw new ToolException($"Timed out after {_timeout.TotalSeconds} s, waiting until {what}.", ExitCode.Failure);
+                throw new ToolException($"Timed out after {timeout.TotalSeconds} s, waiting until {what}.", ExitCode.Failure);
             }
 
-            await Task.Delay(_pause, cancellation).ConfigureAwait(false);
+            await Task.Delay(pause, cancellation).ConfigureAwait(false);
         }
     }
 
