@@ -2,7 +2,9 @@ using DistDb.Node.Platform;
 
 namespace DistDb.Tools;
 
-/// <summary>The file <c>.env</c> in the working folder. It has the settings that neither the command line nor the environment has.</summary>
+/// <summary>
+/// The file <c>.env</c> in the working folder. It has the settings that neither the command line nor the environment has.
+/// </summary>
 internal static class EnvironmentFile
 {
     private const string Name = ".env";

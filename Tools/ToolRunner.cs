@@ -4,7 +4,6 @@ using System.CommandLine.Parsing;
 using System.Runtime.InteropServices;
 using DistDb.Data;
 using DistDb.Node;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools;
 

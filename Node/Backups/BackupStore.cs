@@ -19,7 +19,9 @@ namespace DistDb.Node.Backups;
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
 internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int node, Func<string, long> copyIndexOf, string workFolder)
 {
-    /// <summary>Each object is written again once a week, so that a damaged one does not spoil all backups of its database for long.</summary>
+    /// <summary>
+    /// Each object is written again once a week, so that a damaged one does not spoil all backups of its database for long.
+    /// </summary>
     private const long RenewalS = 7 * 24 * 60 * 60;
 
     /// <summary>Reads a list.</summary>

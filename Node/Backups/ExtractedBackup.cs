@@ -7,7 +7,9 @@ using DistDb.Node.Encryption;
 
 namespace DistDb.Node.Backups;
 
-/// <summary>The parts of a backup of all databases that a restore needs, as <c>&lt;database&gt;.db</c> and a <see cref="TokenFile"/>.</summary>
+/// <summary>
+/// The parts of a backup of all databases that a restore needs, as <c>&lt;database&gt;.db</c> and a <see cref="TokenFile"/>.
+/// </summary>
 internal sealed class ExtractedBackup
 {
     private readonly string _folder;

@@ -30,7 +30,9 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <summary>After a statement of this size, free memory is returned to the system. Otherwise each thread would keep it.</summary>
     private const long LargeBytes = 32 << 20;
 
-    /// <summary>Temporary files may have this many times the size limit of a database. Sorting a whole table needs twice its size.</summary>
+    /// <summary>
+    /// Temporary files may have this many times the size limit of a database. Sorting a whole table needs twice its size.
+    /// </summary>
     private const int TemporaryFactor = 4;
 
     /// <summary>An interrupt is gentler than a failed allocation, so SQLite gets this long to notice the time limit by itself.</summary>

@@ -168,7 +168,8 @@ internal sealed class ClusterConnection : IDisposable
     /// <summary>Sends a request that only the master executes, and at most once: a repeated restore would overwrite newer writes.</summary>
     /// <param name="send">Sends it with <c>forward=true</c>, because the current address may lead to another node each time.</param>
     /// <exception cref="NodeFailure">The request failed, or its outcome is unknown.</exception>
-    /// <exception cref="ToolException">The master's address is needed, but does not respond, or is not safe (<see cref="AddressOf"/>).</exception>
+    /// <exception cref="ToolException">The master's address is needed, but does not respond, or is not safe (<see
+    /// cref="AddressOf"/>).</exception>
     public async Task<T> SendToMasterAsync<T>(Func<Uri, Task<T>> send, CancellationToken cancellation)
     {
         try

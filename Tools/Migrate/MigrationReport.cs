@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using DistDb.Node.Commands;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Migrate;
 

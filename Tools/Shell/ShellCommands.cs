@@ -3,7 +3,6 @@ using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Database.Statements;
 using DistDb.Tools.Backup;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Shell;
 

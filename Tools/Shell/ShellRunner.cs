@@ -1,7 +1,6 @@
 using System.Runtime.InteropServices;
 using DistDb.Data;
 using DistDb.Data.Core;
-using DistDb.Tools.Client;
 using Spectre.Console;
 
 namespace DistDb.Tools.Shell;

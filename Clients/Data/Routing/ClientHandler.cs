@@ -12,7 +12,9 @@ internal static class ClientHandler
     /// <summary>The limit for a connection with its TLS handshake. A frozen node's system accepts connections, but nothing more.</summary>
     public static TimeSpan HandshakeTimeout { get; } = TimeSpan.FromSeconds(20);
 
-    /// <summary>How long a file waits for a node's refusal. If that comes while it is sent, Traefik closes the connection instead.</summary>
+    /// <summary>
+    /// How long a file waits for a node's refusal. If that comes while it is sent, Traefik closes the connection instead.
+    /// </summary>
     public static TimeSpan RefusalTimeout { get; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Creates a handler, which the caller owns.</summary>

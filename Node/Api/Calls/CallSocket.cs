@@ -28,7 +28,9 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
     /// </summary>
     private const int StalledTicksMax = 30;
 
-    /// <summary>After this many rejections, other work gets the thread. One read can have thousands of frames, and no limit counts them.</summary>
+    /// <summary>
+    /// After this many rejections, other work gets the thread. One read can have thousands of frames, and no limit counts them.
+    /// </summary>
     private const int RejectedAtOnceMax = 8;
 
     private static readonly TimeSpan _tick = TimeSpan.FromSeconds(1);

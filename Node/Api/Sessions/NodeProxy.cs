@@ -12,8 +12,8 @@ using Answer = DistDb.Data.Calls.Answer;
 namespace DistDb.Node.Api.Sessions;
 
 /// <summary>
-/// Forwards a request to the only node that can answer it: the owner of its stream or transaction, or the master for a restore. The client's
-/// credentials are forwarded and checked there again. So clients can use any node, for example behind a load balancer.
+/// Forwards a request to the only node that can answer it: the owner of its stream or transaction, or the master for a restore. The
+/// client's credentials are forwarded and checked there again. So clients can use any node, for example behind a load balancer.
 /// </summary>
 /// <param name="topology">Provides the members' addresses.</param>
 /// <param name="tls">Provides the trusted certificates.</param>

@@ -148,7 +148,7 @@ internal sealed class ImportedFile
                 if (budget.IsSpent)
                 {
                     _warnings.Add(
-                        "Not all rows and indexes were checked, probably because an expression in the schema needs too much time or memory. "
+                        "Not all rows and indexes were checked, probably because an expression needs too much time or memory. "
                             + "If the backup is from another version of SQLite, simplify the expression, and run REINDEX."
                     );
                 }
@@ -224,7 +224,7 @@ internal sealed class ImportedFile
         );
         try
         {
-            while (!runtime.TryWait(rewriting, TimeSpan.FromMilliseconds(SyncIntervalMs)))
+            while (!runtime.TryWait(rewriting, TimeSpan.FromMilliseconds(SyncIntervalMs), CancellationToken.None))
             {
                 FileSync.Sync(copy, path, onlyData: true);
             }
@@ -232,7 +232,7 @@ internal sealed class ImportedFile
         finally
         {
             // Wait also after an error, because the caller closes the connection.
-            runtime.Wait(rewriting);
+            runtime.Wait(rewriting, CancellationToken.None);
         }
 
         return isRewritten;

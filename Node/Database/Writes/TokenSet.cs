@@ -119,7 +119,7 @@ internal sealed class TokenSet
         FindById(StoredToken.IdOf(hash)) is { } token && CryptographicOperations.FixedTimeEquals(token.Hash.Span, hash) ? token : null;
 
     /// <summary>In native builds, LINQ's <c>Skip</c> may visit all earlier items.</summary>
-    private static IEnumerable<T> Tail<T>(IReadOnlyList<T> list, int first) =>
+    internal static IEnumerable<T> Tail<T>(IReadOnlyList<T> list, int first) =>
         Enumerable.Range(first, list.Count - first).Select(i => list[i]);
 
     /// <summary>The tokens in the order of a key, and then of their names. A token has any number of keys.</summary>

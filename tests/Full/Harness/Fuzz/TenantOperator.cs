@@ -7,7 +7,10 @@ using DistDb.Tools;
 
 namespace DistDb.Tests.Harness.Fuzz;
 
-/// <summary>Administers the cluster of a <see cref="TenantFuzzRun"/>. Whatever the hostile tenant does, each task must succeed in time.</summary>
+/// <summary>
+/// Administers the cluster of a <see cref="TenantFuzzRun"/>. Whatever the hostile tenant does, each task must succeed in time.
+/// </summary>
+/// <param name="cluster">The cluster.</param>
 /// <param name="hostile">That tenant, with its first token.</param>
 /// <param name="count">Receives the name of each task.</param>
 /// <param name="find">Receives the findings.</param>

@@ -145,7 +145,7 @@ public sealed class ProxyTests
         }
     }
 
-    /// <param name="omitted">A part of the documented configuration to leave out, or null.</param>
+    /// <summary>Starts a proxy with its documented configuration, optionally without a part of it.</summary>
     private async Task<DistDbProcess> StartAsync(string program, ProcessCluster cluster, string? omitted = null)
     {
         var folder = Directory.CreateDirectory(Path.Combine(cluster.Folder, program)).FullName;
