@@ -26,6 +26,7 @@ internal sealed class ImportedFile
     private const int ProblemsListedMax = 5;
     private const int Utf8 = 1;
     private const int SyncIntervalMs = 50;
+    private const int VirtualTablesAtOnce = 16;
 
     /// <summary>Returns tables of the file whose columns or primary key differ from those in the scratch file.</summary>
     private const string FindOtherColumns = """
@@ -377,11 +378,38 @@ internal sealed class ImportedFile
             : null;
     }
 
+    private Failure? RefusalOfSchema(SqliteConnection connection, CancellationToken cancellationToken)
+    {
+        // The ordinary definitions of a backup are kept even if they fail, so they are not executed. Its virtual tables are executed in
+        // small groups: each failure repeats its group, and a tenant with thousands of failures would delay all restores for hours.
+        var schema = Schema(connection);
+        var tables = schema.Where(o => o is { Type: "table", IsVirtual: false }).ToLookup(o => o.Name, StringComparer.OrdinalIgnoreCase);
+        var groups =
+            _backup is null || schema.Exists(o => o.IsReserved)
+                ? [schema]
+                : schema.Where(o => o.IsVirtual).Chunk(VirtualTablesAtOnce).Select(own => own.Union(own.SelectMany(ContentOf)).ToList());
+        foreach (var group in groups)
+        {
+            if (RefusalOfGroup(connection, group, cancellationToken) is { } refusal)
+            {
+                return refusal;
+            }
+        }
+
+        PlainSqlite.Run(connection, "PRAGMA writable_schema = RESET");
+        return PlainSqlite.Texts(connection, SchemaFault.Find) is [var fault, ..]
+            ? Refuse(FailureCode.BadRequest, SchemaFault.Explain(fault))
+            : null;
+
+        IEnumerable<Definition> ContentOf(Definition table) =>
+            VirtualTableDefinition.Parse(table.Sql).Content is { } name ? tables[name] : [];
+    }
+
     /// <summary>
-    /// Checks every definition by the rules for clients' statements, by executing it in a scratch file. The shadow tables that virtual
+    /// Checks definitions by the rules for clients' statements, by executing them in a scratch file. The shadow tables that virtual
     /// tables create there replace the definitions in the file, because wrong ones could make the virtual table fail.
     /// </summary>
-    private Failure? RefusalOfSchema(SqliteConnection connection, CancellationToken cancellationToken)
+    private Failure? RefusalOfGroup(SqliteConnection connection, List<Definition> schema, CancellationToken cancellationToken)
     {
         var scratch = _path + ".schema";
         DatabaseFile.Delete(scratch);
@@ -390,8 +418,8 @@ internal sealed class ImportedFile
             using (var writer = DatabaseWriter.Open(scratch, new() { Extensions = _extensions }, foreignKeys: false))
             {
                 // SQLite reads the schema again after each write, so there are only two writes.
-                var schema = Schema(connection);
                 var virtualTables = schema.Where(o => o.IsVirtual).ToList();
+                var owners = virtualTables.ConvertAll(v => (v.Name, Definition: VirtualTableDefinition.Parse(v.Sql)));
 
                 // An FTS4 table can take its columns from an ordinary one. Tables that may be shadow tables wait for the second write.
                 List<Definition> tables =
@@ -400,24 +428,20 @@ internal sealed class ImportedFile
                     .. virtualTables,
                 ];
                 writer.Begin(new(1, 0, 0));
-                if (RefusalOf(writer, tables, 0) is { } refusal)
+                if (RefusalOf(writer, tables, 0, cancellationToken) is { } refusal)
                 {
                     return refusal;
                 }
 
-                cancellationToken.ThrowIfCancellationRequested();
-                if (
-                    RefusalOf(writer, [.. schema.Where(o => !(o.IsVirtual || (o.Type == "table" && writer.HasTable(o.Name))))], 1) is
-                    { } other
-                )
+                var rest = schema.FindAll(o => !(o.IsVirtual || (o.Type == "table" && writer.HasTable(o.Name))));
+                if (RefusalOf(writer, rest, 1, cancellationToken) is { } other)
                 {
                     return other;
                 }
 
                 writer.Commit();
 
-                bool MayBeShadow(Definition table) =>
-                    virtualTables.Exists(v => VirtualTableDefinition.Parse(v.Sql).MayOwn(v.Name, table.Name, table.Sql));
+                bool MayBeShadow(Definition table) => owners.Exists(v => v.Definition.MayOwn(v.Name, table.Name, table.Sql));
             }
 
             PlainSqlite.Attach(connection, scratch, "scratch");
@@ -435,10 +459,7 @@ internal sealed class ImportedFile
                     + "f.type AND s.name = f.name AND s.sql <> f.sql"
             );
             PlainSqlite.Run(connection, "DETACH scratch");
-            PlainSqlite.Run(connection, "PRAGMA writable_schema = RESET");
-            return PlainSqlite.Texts(connection, SchemaFault.Find) is [var fault, ..]
-                ? Refuse(FailureCode.BadRequest, SchemaFault.Explain(fault))
-                : null;
+            return null;
         }
         finally
         {
@@ -447,7 +468,7 @@ internal sealed class ImportedFile
     }
 
     /// <summary>Executes definitions as one write. Those of a backup that fail are left out, and stay unchanged in the file.</summary>
-    private Failure? RefusalOf(DatabaseWriter writer, List<Definition> schema, int ordinal)
+    private Failure? RefusalOf(DatabaseWriter writer, List<Definition> schema, int ordinal, CancellationToken cancellationToken)
     {
         while (schema.Count > 0)
         {
@@ -456,18 +477,17 @@ internal sealed class ImportedFile
                 IsTransaction = true,
                 Statements = [.. schema.Select(o => new Statement(o.Sql, StatementParameters.None))],
             };
-            if (
-                writer.Execute(command, ordinal, new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)
-                is not WriteOutcome.Failed { Failure: var failure }
-            )
+            WriteRights rights = new(MayChangeSchema: true) { Interruption = cancellationToken };
+            var outcome = writer.Execute(command, ordinal, rights, Timeout.InfiniteTimeSpan);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (outcome is not WriteOutcome.Failed { Failure: var failure })
             {
                 break;
             }
 
             var failed = schema[failure.StatementIndex ?? 0];
-            var isReserved = failed.Name.StartsWith(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
             var lacksModule = failed.IsVirtual && failure.Code == FailureCode.Forbidden;
-            if (_backup is null || isReserved || lacksModule || writer.TransactionLost)
+            if (_backup is null || failed.IsReserved || lacksModule || writer.TransactionLost)
             {
                 return Refuse(
                     FailureCode.BadRequest,
@@ -502,15 +522,16 @@ internal sealed class ImportedFile
             var (name, literal) = (SqlName.Quote(table), $"'{table.Replace("'", "''", StringComparison.Ordinal)}'");
 
             // Only tables WITHOUT ROWID are also indexes. If columns hide all names of the rowid, a primary key may be another one.
-            if (PlainSqlite.Texts(connection, $"SELECT name FROM pragma_index_info({literal})").Count > 0)
+            if (PlainSqlite.Texts(connection, $"SELECT name FROM temp.pragma_index_info({literal}, 'main')").Count > 0)
             {
                 continue;
             }
 
-            var columns = $"SELECT name FROM pragma_table_xinfo({literal})";
+            var columns = $"SELECT name FROM temp.pragma_table_xinfo({literal}, 'main')";
+            var keyIndex = $"SELECT 1 FROM temp.pragma_index_list({literal}, 'main') WHERE origin = 'pk'";
             var rowid = SqlName.FindRowid(PlainSqlite.Texts(connection, columns))
                 ?? PlainSqlite
-                    .Texts(connection, $"{columns} WHERE pk = 1 AND upper(type) = 'INTEGER'")
+                    .Texts(connection, $"{columns} WHERE pk = 1 AND NOT EXISTS ({keyIndex})")
                     .Select(SqlName.Quote)
                     .FirstOrDefault();
             if (rowid is not null && PlainSqlite.Texts(connection, $"SELECT '' FROM {name} WHERE {rowid} = {long.MaxValue}").Count > 0)
@@ -555,5 +576,8 @@ internal sealed class ImportedFile
     /// <param name="Type"><c>table</c>, <c>index</c>, <c>view</c> or <c>trigger</c>.</param>
     /// <param name="Sql">The statement that creates it.</param>
     /// <param name="IsVirtual">Whether it is a virtual table, which may create shadow tables.</param>
-    private sealed record Definition(string Type, string Name, string Sql, bool IsVirtual);
+    private sealed record Definition(string Type, string Name, string Sql, bool IsVirtual)
+    {
+        public bool IsReserved => Name.StartsWith(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
+    }
 }
