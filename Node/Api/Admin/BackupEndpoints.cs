@@ -203,6 +203,20 @@ internal sealed class BackupEndpoints(
     /// <summary>During a restore, the name may be given to another tenant, whose data the file must not replace.</summary>
     private long CreationOf(DatabaseName name) => authority.CreationOf(name.Value) ?? monitor.View.LastLogIndex.Value;
 
+    /// <summary>If the name was given to another tenant since the backup, that one's tokens must not open the earlier one's data.</summary>
+    private Failure? RefusalOfLaterTenant(string name, BackupDescription backup, List<StoredToken> ownTokens) =>
+        (backup.ClusterId, backup.Database) == (topology.ClusterId, name)
+        && authority.CreationOf(name) > backup.Index
+        && tokens.Current?.For(name).Where(t => t.CreatedMs > backup.TimeMs).ExceptBy(ownTokens.Select(t => t.Id), t => t.Id).ToList()
+            is [_, ..] later
+            ? new(
+                FailureCode.Conflict,
+                $"\"{name}\" was dropped and created again after the backup, and may belong to another tenant now. These newer tokens would "
+                    + $"read the earlier data: {NameList.Abbreviate(later.ConvertAll(t => t.Name))}. Nothing was restored; use another "
+                    + "name, or first revoke them or drop the database."
+            )
+            : null;
+
     /// <exception cref="RequestRejectedException">The backup has no valid tokens.</exception>
     private static List<StoredToken> ReadTokens(string folder, string database)
     {
@@ -265,6 +279,11 @@ internal sealed class BackupEndpoints(
         var (path, name, replaces, wanted, warnings) = file;
         var ownTokens = file.TokensOf is { } source ? ReadTokens(Path.GetDirectoryName(path)!, source) : [];
         var backup = BackupFile.Describe(path);
+        if (backup is not null && RefusalOfLaterTenant(name.Value, backup, ownTokens) is { } reused)
+        {
+            return Problem.ToResult(reused);
+        }
+
         var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
         var hasForeignKeys = local.Contains(name.Value) ? local.HasForeignKeys(name.Value) : foreignKeys;
         if (backup is not null && hasForeignKeys != foreignKeys)

@@ -146,6 +146,46 @@ public sealed class TenantBackupTests : IAsyncLifetime
         restored.Logs.Should().Contain("Not all rows and indexes were checked");
     }
 
+    [Theory]
+    [InlineData("CREATE TABLE a#(v); CREATE TABLE b#(v); CREATE VIEW v# AS SELECT 1; ALTER TABLE b# ADD g AS (nosuch(v))", 300)]
+    [InlineData("CREATE TABLE c#(v); CREATE VIRTUAL TABLE f# USING fts4(content=c#); CREATE VIRTUAL TABLE g# USING fts5(v)", 20)]
+    [InlineData("CREATE TABLE pragma_index_info(x); CREATE TABLE pragma_table_xinfo(x); CREATE TABLE pragma_index_list(x)", 1)]
+    [InlineData("CREATE TABLE k(rowid, oid, _rowid_, a INTEGER, PRIMARY KEY(a, oid)); INSERT INTO k(a) VALUES (9223372036854775807)", 1)]
+    public async Task An_odd_schema_that_was_accepted_is_copied_in_time(string script, int count)
+    {
+        const string Schema = "SELECT sql FROM sqlite_master ORDER BY name";
+        await Node.StopAsync();
+        using (var file = PlainSqlite.Open(Node.PathOf("shop")))
+        {
+            PlainSqlite.Run(
+                file,
+                $"BEGIN; {string.Concat(Enumerable.Range(0, count).Select(i => script.Replace("#", $"{i}") + ";"))} COMMIT"
+            );
+        }
+
+        Node.Start();
+        await _cluster.WaitUntilReadyAsync();
+        var copy = await Node.PostAsync("""{"command":"run","query":"CREATE DATABASE copy TEMPLATE shop","timeout_ms":20000}""");
+
+        copy.IsOk.Should().BeTrue(copy.Text);
+        (await RunAsync("copy", Schema)).Rows.Should().Be((await RunAsync("shop", Schema)).Rows);
+    }
+
+    [Fact]
+    public async Task A_backup_is_not_restored_for_the_tokens_of_a_later_tenant_with_its_name()
+    {
+        var (path, _) = await WaitForListAsync((await RunAsync("shop", "UPDATE t SET v = 2")).Index);
+        await RunAsync("main", "DROP DATABASE shop");
+        await RunAsync("main", "CREATE DATABASE shop");
+        await Node.PostAsync("/tokens", """{"name":"bob","role":"read","databases":["shop"]}""");
+        string[] restore = ["restore", "shop", "--from", path, "--replace"];
+
+        (await ToolAsync(restore)).Error.Should().Contain("would read the earlier data: bob.");
+        (await SendAsync("shop", "SELECT v FROM t")).Detail.Should().Contain("no such table");
+        await Node.DeleteAsync("/tokens/bob");
+        await RequireToolAsync(restore);
+    }
+
     private string PathOf(string name) => Path.Combine(_cluster.Folder, name);
 
     private Task<Answer> SendAsync(string database, string query) =>
