@@ -28,7 +28,14 @@ internal sealed record ListedDatabase(
 /// <param name="Index">The entry as of which its object is valid; without an object, the one before its creation.</param>
 /// <param name="TimeMs">The time of that entry, in milliseconds since 1970 UTC; 0 without an object.</param>
 /// <param name="Reason">Why the last attempt has failed.</param>
-internal sealed record BackupGap(long Index, long TimeMs, string Reason);
+internal sealed record BackupGap(long Index, long TimeMs, string Reason)
+{
+    /// <summary>
+    /// Without an object, the name of the last backup before the failure, which does not expire. It may have the database in a form that a
+    /// list cannot share, such as a tar archive. It also keeps the archived upload of an import, which precedes the creation.
+    /// </summary>
+    public string? EarlierBackup { get; init; }
+}
 
 /// <summary>
 /// A scheduled backup: all databases and tokens as of one log entry, in objects that it shares with other backups (ADR 50).

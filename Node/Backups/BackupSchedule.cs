@@ -241,7 +241,7 @@ internal sealed partial class BackupSchedule(
             failed.ForEach(database => LogGap(database.Name, database.Gap!.Reason.TrimEnd('.')));
             var path = BackupSource.LocationIn(target.Name, name);
             LogMade(snapshot.Databases.Count - failed.Count, path, bytes, name.Index);
-            await DeleteOldAsync(name.Cluster, cancellationToken);
+            await DeleteOldAsync(name.Cluster, [.. failed.Select(database => database.Gap!.EarlierBackup)], cancellationToken);
             return true;
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
@@ -277,7 +277,7 @@ internal sealed partial class BackupSchedule(
         }
     }
 
-    private async Task DeleteOldAsync(string? cluster, CancellationToken cancellationToken)
+    private async Task DeleteOldAsync(string? cluster, HashSet<string?> needed, CancellationToken cancellationToken)
     {
         try
         {
@@ -296,6 +296,7 @@ internal sealed partial class BackupSchedule(
             );
             var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
             var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest).ToList();
+            expired.RemoveAll(b => needed.Contains($"{b}"));
             await target.DeleteAsync(expired.Select(b => $"{b}"), cancellationToken);
             var neededAfter = await store.PruneAsync(cluster, cancellationToken);
             if (PruneArchive is not null && backups.Count > 1)

@@ -4,6 +4,7 @@ using System.Text;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Replication.Transfers;
 
@@ -101,7 +102,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
 
         ConcurrentDictionary<string, long> written = [];
         using var writing = new SemaphoreSlim(1);
-        BackupList list;
+        var mayBePublished = false;
         try
         {
             await Parallel.ForEachAsync(
@@ -115,21 +116,22 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
                 MayKeep(previous?.Tokens, TokenFile.Name) ? previous!.Tokens : null,
                 cancellation
             );
-            list = new(point, tokens, [.. snapshot.Databases.Select(database => listed[database.Name])], keys?.CurrentId);
+            var list = new BackupList(point, tokens, [.. snapshot.Databases.Select(database => listed[database.Name])], keys?.CurrentId);
             if ((await target.ListAsync(cancellation)).Except(backups).FirstOrDefault(other => other.Cluster == name.Cluster) is { } rival)
             {
                 // This node was paused, and has lost its lock. The other one may be deleting objects that this list names.
                 throw new IOException($"Another node has made the backup {rival} meanwhile");
             }
+
+            mayBePublished = true;
+            return (list, written.Values.Sum() + await PublishAsync(list, name, cancellation));
         }
-        catch (IOException) when (!written.IsEmpty)
+        catch (IOException e) when (!written.IsEmpty && (!mayBePublished || e is DiskFullException))
         {
             // Only a complete backup deletes unused objects. If the target is full, there would never be one.
             await target.DeleteAsync(written.Keys, cancellation);
             throw;
         }
-
-        return (list, written.Values.Sum() + await PublishAsync(list, name, cancellation));
 
         // A database that was created after the previous list must not inherit the object of another tenant with its name.
         ListedDatabase? Find(DatabaseVersion database) =>
@@ -144,32 +146,45 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
         async ValueTask BackUpAsync(DatabaseVersion database, CancellationToken token)
         {
             var fresh = new ListedDatabase(database.Name, database.Position, database.Backup.ForeignKeys, node, database.CopyIndex);
-            string path;
-            await writing.WaitAsync(token);
+            string? path = null;
             try
             {
-                path = snapshot.Write(database, folder, token);
+                path = await WriteAsync(database, token);
+                listed[database.Name] = fresh with { Object = await StoreAsync(path, kept: null, token) };
             }
-            catch (Exception e) when (PinnedDatabases.IsOfStorage(e) && !token.IsCancellationRequested)
+            catch (Exception e)
+                when ((path is null ? PinnedDatabases.IsOfStorage(e) : e is DiskFullException) && !token.IsCancellationRequested)
             {
+                // Smaller databases may still fit into the target. Its other failures affect all.
+                var old = Find(database);
                 listed[database.Name] =
-                    Find(database) is { Object: { } kept } old && existing.Contains(kept.Name)
+                    old is { Object: { } kept } && existing.Contains(kept.Name)
                         ? old with
                         {
                             Gap = new(old.Gap?.Index ?? previous!.Point.Index, old.Gap?.TimeMs ?? previous!.Point.TimeMs, e.Message),
                         }
                         : fresh with
                         {
-                            Gap = new(database.Creation > point.Index ? 0 : Math.Max(0, database.Creation - 1), TimeMs: 0, e.Message),
+                            Gap = new(database.Creation > point.Index ? 0 : Math.Max(0, database.Creation - 1), TimeMs: 0, e.Message)
+                            {
+                                EarlierBackup = old?.Gap?.EarlierBackup
+                                    ?? backups.LastOrDefault(b => b.Cluster == name.Cluster)?.ToString(),
+                            },
                         };
-                return;
+            }
+        }
+
+        async Task<string> WriteAsync(DatabaseVersion database, CancellationToken token)
+        {
+            await writing.WaitAsync(token);
+            try
+            {
+                return snapshot.Write(database, folder, token);
             }
             finally
             {
                 writing.Release();
             }
-
-            listed[database.Name] = fresh with { Object = await StoreAsync(path, kept: null, token) };
         }
 
         async Task<BackupObject> StoreAsync(string path, BackupObject? kept, CancellationToken token)

@@ -83,6 +83,7 @@ internal sealed class ExtractedBackup
                 }
                 catch (InvalidDataException e) when (only is null)
                 {
+                    DatabaseFile.Delete(DatabaseFile.PathIn(folder, database.Name));
                     backup._damaged[database.Name] = e.Message;
                 }
             }
@@ -108,7 +109,9 @@ internal sealed class ExtractedBackup
                 + $"backups have failed. {Advice}";
         var unsaved = _behind
             .Where(one => one.Object is null)
-            .Select(one => (one.Name, $"No backup of \"{one.Name}\" has succeeded. {Advice}"));
+            .Select(one =>
+                (one.Name, $"The backup of \"{one.Name}\" has failed. {Advice} Or try {one.Gap!.EarlierBackup ?? "an earlier one"}.")
+            );
         var report = WithDamaged(new([], [.. warnings]) { Failures = [.. unsaved] });
         return _only is not null && report.Failures is [var (_, reason)] ? throw new InvalidDataException(reason) : report;
     }

@@ -1,3 +1,4 @@
+using DistDb.Node.Database.Statements;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;
@@ -77,6 +78,7 @@ internal static class BackupFile
 
     /// <summary>Marks a backup as that of a later entry, up to which its database has not changed.</summary>
     /// <exception cref="IOException">The file could not be written.</exception>
+    /// <exception cref="InvalidDataException">SQLite cannot read it.</exception>
     public static void Advance(string path, long index, long timeMs)
     {
         try
@@ -84,6 +86,10 @@ internal static class BackupFile
             using var connection = PlainSqlite.Open(path);
             PlainSqlite.Run(connection, "PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF");
             PlainSqlite.Run(connection, FormattableString.Invariant($"UPDATE {Table} SET applied_index = {index}, time_ms = {timeMs}"));
+        }
+        catch (SqliteException e) when (e.SqliteErrorCode is SqliteErrors.Error or SqliteErrors.Corrupt or SqliteErrors.NotADatabase)
+        {
+            throw new InvalidDataException(e.Message, e);
         }
         catch (SqliteException e)
         {

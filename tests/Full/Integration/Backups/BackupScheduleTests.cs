@@ -352,6 +352,21 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Last_archive_before_an_upgrade_is_kept_while_one_of_its_databases_fails()
+    {
+        _cluster = Guid.NewGuid();
+        using var schedule = await StartAsync(keptCount: 1);
+        await UntilWaitingAsync(1);
+        foreach (var (failing, noteCount) in new[] { ("a", 3), ("a", 5), (null, 6) })
+        {
+            (_isUpgraded, _failing, _index) = (true, failing, _index + 1);
+            _time.Advance(_hour);
+            await UntilWaitingAsync(noteCount);
+            Directory.GetFiles(Folder, "*.tar").Should().HaveCount(failing is null ? 0 : 1);
+        }
+    }
+
+    [Fact]
     public async Task Node_that_was_repaired_makes_its_next_backup_at_once()
     {
         (_isUpgraded, _cluster) = (true, Guid.NewGuid());

@@ -1,4 +1,5 @@
 using DistDb.Node.Backups;
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Replication.Transfers;
 
@@ -70,6 +71,19 @@ public sealed class BackupStoreTests : IDisposable
         third.Databases[0].Should().Match<ListedDatabase>(idle => idle.Gap == null && idle.Position > 2);
         third.Databases[1].Object.Should().Be(isNew ? null : first.Databases[1].Object);
         third.OldestIndex.Should().Be(first.Point.Index);
+        await RequireCompleteAsync();
+    }
+
+    [Fact]
+    public async Task Database_that_does_not_fit_into_the_target_fails_alone()
+    {
+        await BackUpAsync();
+        (_databases["idle"], _databases["shop"]) = ((1, 8, 0), (3, 9, 0));
+        var count = 0;
+        _beforeChange = () => Interlocked.Increment(ref count) == 1 ? throw new DiskFullException("Full.", default, 0) : Task.CompletedTask;
+
+        (await BackUpAsync()).Databases.Should().ContainSingle(database => database.Gap != null);
+
         await RequireCompleteAsync();
     }
 
