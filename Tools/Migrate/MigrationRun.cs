@@ -86,6 +86,10 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
         _states.AddRange(states);
         var executes = mode is MigrationMode.Apply or MigrationMode.Check;
         await ForEachAsync("Reading", executes ? [.. states.Take(ReadAheadCount)] : states, ReadAsync, cancellation);
+
+        // One tenant may have changed its records. If most have the same difference, it is the file that has changed.
+        var mismatches = states.Where(state => state.IsMismatch).CountBy(state => state.Error!);
+        _isStopped |= mode == MigrationMode.Apply && mismatches.Any(same => same.Value > Math.Clamp(states.Count, 2, ReadAheadCount) / 2);
         if (executes)
         {
             await ForEachAsync(mode == MigrationMode.Check ? "Checking" : "Migrating", states, MigrateAsync, cancellation);

@@ -108,6 +108,18 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
     }
 
     [Fact]
+    public async Task A_file_that_has_changed_for_most_databases_is_not_applied_even_with_keep_going()
+    {
+        await _shops.CreateAsync("b", "c");
+        _shops.Write("1_t.sql", "CREATE TABLE t (a)");
+        await _shops.MigrateAsync(Success);
+        await _shops.CreateAsync("a");
+        _shops.Write("1_t.sql", "CREATE TABLE t (b)");
+
+        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Contain("1 pending, 2 refused");
+    }
+
+    [Fact]
     public async Task The_status_groups_by_version_and_shows_other_schemas()
     {
         await _shops.CreateAsync("a", "b", "c");
