@@ -48,6 +48,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     private byte* _stackStart;
     private long _usedBytes;
     private long _temporaryBytes;
+    private long _journalBytes;
     private SharedLimit? _shared;
     private long _sharedBytes;
     private bool _wasLarge;
@@ -114,8 +115,8 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
             Resource.SharedMemory => NoSharedMemory,
             Resource.TemporaryFiles => new(
                 FailureCode.TooLarge,
-                $"The statement needs more than {TemporaryFactor} times --max-database ({_bounds!.DatabaseBytesMax} bytes) for sorting and "
-                    + "temporary tables, and was stopped. Nothing was changed; process the data in parts."
+                $"The statement needs more than {TemporaryFactor} times --max-database ({_bounds!.DatabaseBytesMax} bytes) for sorting, "
+                    + "savepoints and temporary tables, and was stopped. Nothing was changed; process the data in parts."
             ),
             _ => new(
                 FailureCode.TooLarge,
@@ -160,7 +161,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     }
 
     /// <summary>Gives the next statement its own memory.</summary>
-    public void BeginStatement() => (_usedBytes, _temporaryBytes, _exhausted) = (0, 0, Resource.None);
+    public void BeginStatement() => (_usedBytes, _temporaryBytes, _journalBytes, _exhausted) = (0, 0, 0, Resource.None);
 
     /// <summary>Applies the limits to the calling thread, which is about to call SQLite.</summary>
     public void Arm()
@@ -200,10 +201,19 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     public bool TryResizeTemporary(long bytes, long fileBytes)
     {
         _temporaryBytes = Math.Max(0, _temporaryBytes + bytes);
-        var fits =
-            bytes <= 0
-            || _bounds!.DatabaseBytesMax == 0
-            || Math.Max(_temporaryBytes, fileBytes) / TemporaryFactor <= _bounds.DatabaseBytesMax;
+        return bytes <= 0 || FitsTemporary(Math.Max(_temporaryBytes, fileBytes));
+    }
+
+    /// <summary>
+    /// Counts the growth of the journal of savepoints. Only what earlier statements have left there is limited, because one statement
+    /// stores each page at most once, and a database that exceeds its limit must still be able to delete rows.
+    /// </summary>
+    /// <inheritdoc cref="TryResizeTemporary" path="/param"/>
+    public bool TryGrowJournal(long bytes, long fileBytes) => bytes == 0 || FitsTemporary(fileBytes - (_journalBytes += bytes));
+
+    private bool FitsTemporary(long bytes)
+    {
+        var fits = _bounds!.DatabaseBytesMax == 0 || bytes / TemporaryFactor <= _bounds.DatabaseBytesMax;
         _exhausted = !fits && _exhausted == Resource.None ? Resource.TemporaryFiles : _exhausted;
         return fits;
     }

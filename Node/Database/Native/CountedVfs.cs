@@ -228,6 +228,8 @@ internal static unsafe class CountedVfs
         var mayWrite =
             state->IsForSorting
                 ? StatementLimits.Current?.TryResizeTemporary(newBytes, offset + count) != false && scope.TrySpendOnSorting(disk, newBytes)
+            : state->Name == null
+                ? StatementLimits.Current?.TryGrowJournal(newBytes, offset + count) != false && scope.TrySpend(disk, newBytes, newBytes)
             : meter is null ? scope.TrySpend(disk, newBytes, newBytes)
             : state->IsWal ? meter.TryWriteWal(new(buffer, count), offset, newBytes, scope)
             : meter.TryExtendDatabase(newBytes, scope);
