@@ -114,6 +114,14 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
         {
             // The connection has already ended.
         }
+
+        // A send to a peer that neither reads nor disconnects never ends, and its waiters would keep their memory.
+        lock (_lock)
+        {
+            _isLost = true;
+            _unsent.Clear();
+            AdmitWaiters();
+        }
     }
 
     void IThreadPoolWorkItem.Execute()
@@ -177,6 +185,12 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
     {
         _sending.Clear();
         (_sending, _unsent) = (_unsent, _sending);
+        AdmitWaiters();
+        return _isSending = _sending.BytesWritten > 0;
+    }
+
+    private void AdmitWaiters()
+    {
         while (_unsent.BytesWritten < UnsentBytesMax && _waiters.First?.Value is { } waiter)
         {
             _waiters.RemoveFirst();
@@ -186,8 +200,6 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
                 waiter.SetResult();
             }
         }
-
-        return _isSending = _sending.BytesWritten > 0;
     }
 
     private async Task SendAsync()

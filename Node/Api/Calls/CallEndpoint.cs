@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net.WebSockets;
 using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
@@ -72,6 +73,12 @@ internal sealed class CallEndpoint(
         };
         using var socket = await context.WebSockets.AcceptWebSocketAsync(options);
         var client = new ConnectedClient(authority, directory, accessControl, access, BearerToken.Of(context.Request));
-        await new CallSocket(socket, this, client).RunAsync(connections.Closing);
+        var calls = new CallSocket(socket, this, client);
+        await calls.RunAsync(connections.Closing);
+        if (socket.State == WebSocketState.Aborted && !calls.Writer.IsIdle)
+        {
+            // Kestrel would keep the connection until the client has read everything.
+            context.Abort();
+        }
     }
 }

@@ -84,5 +84,8 @@ internal sealed class RawCallClient : IDisposable
         return CallCodec.ReadError(payload).Code;
     }
 
+    /// <summary>Sends the closing frame, but stays connected.</summary>
+    public Task CloseOutputAsync() => _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, CancellationToken.None);
+
     public void Dispose() => _socket.Dispose();
 }

@@ -33,6 +33,27 @@ public sealed class TenantResourceTests
     }
 
     [Fact]
+    public async Task Savepoints_are_limited_but_a_database_far_above_its_limit_can_shrink()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(0);
+        var node = cluster.Master;
+        await node.ExecAsync(
+            "CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 9000) SELECT randomblob(999) AS a FROM n"
+        );
+        await node.StopAsync();
+        node.Start("--max-database", "2000000");
+        await cluster.WaitUntilReadyAsync();
+
+        (await node.ExecAsync("DELETE FROM t WHERE rowid > 100")).IsOk.Should().BeTrue();
+        var statements = Enumerable
+            .Range(0, 300)
+            .Select(i => new { query = i % 2 == 0 ? "SAVEPOINT s" : "UPDATE t SET a = randomblob(999)" });
+        (await node.PostAsync("/transactions", JsonSerializer.Serialize(new { mode = "immediate", statements })))
+            .Text.Should()
+            .Contain("4 times --max-database");
+    }
+
+    [Fact]
     public async Task A_revocation_does_not_wait_behind_a_flood_of_saved_queries()
     {
         await using var cluster = ProcessCluster.Create(0, _ => [], _ => Tenant.Environment);
@@ -59,8 +80,10 @@ public sealed class TenantResourceTests
         }
     }
 
-    [Fact]
-    public async Task Errors_that_are_not_read_keep_the_places_of_their_calls()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Errors_keep_the_places_of_their_calls_until_the_client_reads_or_closes(bool closes)
     {
         await using var cluster = await ProcessCluster.StartAsync(0, "--max-requests", "50");
         using var client = await RawCallClient.OpenAsync(cluster.Master.Address);
@@ -74,7 +97,8 @@ public sealed class TenantResourceTests
             return (await cluster.Master.QueryAsync("SELECT 1")).Code == "overloaded" && number > 100;
         });
 
-        for (var i = 0; i < number; i++)
+        await (closes ? client.CloseOutputAsync() : Task.CompletedTask);
+        for (var i = 0; i < number && !closes; i++)
         {
             (await client.ReadAsync())!.Value.Kind.Should().Be(FrameKind.Error);
         }
