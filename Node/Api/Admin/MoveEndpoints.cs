@@ -48,15 +48,21 @@ internal static class MoveEndpoints
         const string Example = """{"step": "cancel", "id": "0198c0de-0000-7000-8000-000000000000"}""";
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.MoveRequest, Example);
         var name = ReadName(database);
-        var (id, result) = await (request is { Step: MoveRequest.Fence } ? FenceAsync() : SubmitAsync());
         var destination = request.Step == MoveRequest.Fence ? $" to cluster {request.OtherCluster} at {ReadAddress(request.Address)}" : "";
-        context.Features.Set(new AuditLog.Detail($"{request.Step} of move {id}{destination}"));
+        var (id, result) = await (request is { Step: MoveRequest.Fence } ? FenceAsync() : SubmitAsync());
+        Audit(id);
         return result is WriteResult.Done { Index: var index }
             ? Results.Json(new MoveStepAnswer(id, index.Value), ApiJsonContext.Default.MoveStepAnswer)
             : Problem.ToResult(((WriteResult.NotDone)result).Failure);
 
-        Task<(Guid, WriteResult)> FenceAsync() =>
-            request.OtherCluster is { } target && target != topology.ClusterId
+        // Also before the step, which may succeed after the client has disconnected.
+        void Audit(Guid? move) =>
+            context.Features.Set(new AuditLog.Detail($"{request.Step} of move {move?.ToString() ?? "(new)"}{destination}"));
+
+        Task<(Guid, WriteResult)> FenceAsync()
+        {
+            Audit(move: null);
+            return request.OtherCluster is { } target && target != topology.ClusterId
                 ? moves.FenceAsync(
                     name,
                     target,
@@ -65,6 +71,7 @@ internal static class MoveEndpoints
                     context.RequestAborted
                 )
                 : throw Bad("\"other_cluster\" must be the id of another cluster");
+        }
 
         async Task<(Guid, WriteResult)> SubmitAsync()
         {
@@ -83,6 +90,7 @@ internal static class MoveEndpoints
                 _ => throw Bad("\"step\" must be fence, cancel, commit, activate, delete, forget or take_back"),
             };
             var caller = ClientAccess.Of(context).BeginChange();
+            Audit(move);
             return (move, await writes.SubmitAsync(operation, caller, context.RequestAborted));
         }
     }

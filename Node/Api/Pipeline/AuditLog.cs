@@ -105,7 +105,9 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
 
     private void Add(string kind, string action, Caller caller, int status)
     {
-        if (status < StatusCodes.Status400BadRequest ? caller.Role == TokenRole.Admin || IsDue(kind) : IsDue($"failed {kind}"))
+        // An action may succeed after its client has disconnected, or after its time is over.
+        var isRefused = status is >= StatusCodes.Status400BadRequest and < StatusCodes.Status499ClientClosedRequest;
+        if (isRefused ? IsDue($"failed {kind}") : caller.Role == TokenRole.Admin || IsDue(kind))
         {
             LogAction(action, caller.Client, caller.Token ?? "none", status);
         }

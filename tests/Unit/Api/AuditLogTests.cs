@@ -37,9 +37,11 @@ public sealed class AuditLogTests : IDisposable
             );
         }
 
-        _audit.AddOperation(new DropDatabaseOperation("shop", IfExists: false), new("10.0.0.9", "thief"), StatusCodes.Status200OK);
+        var drop = new DropDatabaseOperation("shop", IfExists: false);
+        _audit.AddOperation(drop, new("10.0.0.9", "thief"), StatusCodes.Status499ClientClosedRequest);
+        _audit.AddOperation(drop, new("10.0.0.9", "thief"), StatusCodes.Status200OK);
 
-        _log.Collector.Count.Should().Be((2 * (AuditLog.EventsMax + 1)) + 1000 + 1, "an admin's successes are always logged");
+        _log.Collector.Count.Should().Be((2 * (AuditLog.EventsMax + 1)) + 1000 + 2, "an admin's possible successes are always logged");
         _log.LatestRecord.Message.Should().Be("Audit: drop_db shop from 10.0.0.9 ended with status 200; client token: thief.");
         _log.Collector.Clear();
 
