@@ -16,6 +16,9 @@ internal readonly record struct ToolCell(string Text, Color? Color = null)
 /// <summary>A tool's result table, printed with borders or as CSV.</summary>
 internal sealed class ToolTable(params string[] columns)
 {
+    /// <summary>Longer tables are printed as plain lines. Spectre.Console needs more than 40 s for 200,000 rows.</summary>
+    private const int BorderedRowsMax = 10_000;
+
     private readonly List<ToolCell[]> _rows = [];
 
     /// <param name="cells">One cell per column.</param>
@@ -23,6 +26,13 @@ internal sealed class ToolTable(params string[] columns)
 
     public void Write(TextWriter output, bool isCsv)
     {
+        if (!isCsv && _rows.Count > BorderedRowsMax)
+        {
+            var lines = _rows.Select(row => row.Select(cell => cell.Text)).Prepend(columns);
+            output.WriteLine(string.Join(output.NewLine, lines.Select(line => string.Join('\t', line.Select(ToolConsole.Printable)))));
+            return;
+        }
+
         if (!isCsv)
         {
             ToolConsole.Create(output).Write(ToTable());

@@ -50,6 +50,9 @@ internal sealed class TokenSet
     /// <summary>The number of tokens that have not expired at a time, in milliseconds since 1970 UTC.</summary>
     public int CountValid(long timeMs) => All.Count - _byExpiry.CountBelow(timeMs + 1);
 
+    /// <summary>The number of database names in all tokens together.</summary>
+    public int GrantCount => _byDatabase.Count;
+
     /// <summary>The tokens that name a database, sorted by name.</summary>
     public IEnumerable<StoredToken> For(string database) =>
         _byDatabase.From(database).TakeWhile(e => e.Key == database).Select(e => e.Token!);
@@ -137,6 +140,8 @@ internal sealed class TokenSet
                     )
                 )
             ) { }
+
+        public int Count => entries.Count;
 
         // An entry without a token is never found, and precedes all with its key.
         public int CountBelow(TKey key) => ~entries.IndexOf((key, null));

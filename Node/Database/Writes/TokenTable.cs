@@ -12,6 +12,9 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <summary>Maximum number of tokens: four for each of the most databases. Each node keeps all of them in memory.</summary>
     public const int CountMax = 200_000;
 
+    /// <summary>The highest <see cref="TokenSet.GrantCount"/>. A restore puts all tokens into one entry, and peers accept 64 MiB.</summary>
+    public const int GrantCountMax = 400_000;
+
     /// <summary>The <see cref="CountMax"/> of version 0.4, whose nodes would refuse the entry of a further token.</summary>
     private const int EarlierCountMax = 10_000;
 
@@ -124,6 +127,12 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             )
             {
                 return (stored.Name, refusal);
+            }
+
+            if (isUpgraded && stored.Databases.Count > Math.Max(0, GrantCountMax - current.GrantCount))
+            {
+                var detail = $"All tokens together may list {GrantCountMax} database names. Nothing was done; revoke some first.";
+                return (stored.Name, new(FailureCode.Conflict, detail));
             }
 
             Insert(stored);

@@ -195,9 +195,10 @@ public sealed class TokenTests : IDisposable
         var expiredMs = Tokens.All[0].CreatedMs - 2;
         var tokens = Enumerable
             .Range(1, TokenTable.CountMax - 1)
-            .Select(i => new Arrival.Token(Create($"t{i}", TokenRole.Read, lifetimeMs: i == 1 ? 1 : null), expiredMs));
+            .Select(i => new Arrival.Token(Create($"t{i}", TokenRole.Read, ["a", "b"], lifetimeMs: i == 1 ? 1 : null), expiredMs));
         Do(new DropDatabaseOperation("marker", IfExists: false) { RestoredTokens = [.. tokens] });
 
+        Fail(Create("wide", TokenRole.Read, ["a", "b", "c", "d", "e"])).Detail.Should().Contain("400000 database names");
         Do(Create("last", TokenRole.Read));
         Fail(Create("more", TokenRole.Read)).Detail.Should().Contain("limit of 200000 tokens");
         Do(Create("rescue", TokenRole.Admin));
