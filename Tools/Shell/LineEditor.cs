@@ -5,7 +5,6 @@ using Spectre.Console.Rendering;
 namespace DistDb.Tools.Shell;
 
 /// <summary>The terminal functions that the editor needs.</summary>
-/// <remarks>PrettyPrompt 6.0 cannot replace it: its history keeps lines that begin with a space, and so secrets.</remarks>
 /// <param name="ReadKey">Waits for a key without echoing it.</param>
 /// <param name="HasKey">Whether more keys are waiting, for example from pasted text.</param>
 /// <param name="Output">The screen; must support the common escape sequences.</param>
