@@ -380,9 +380,15 @@ internal sealed class ImportedFile
 
     private Failure? RefusalOfSchema(SqliteConnection connection, CancellationToken cancellationToken)
     {
+        // SQLite recognizes a virtual table by its definition, but all our checks by its root page.
+        var schema = Schema(connection);
+        if (schema.Find(o => o.IsVirtual != o.IsDeclaredVirtual) is { } disguised)
+        {
+            return RefuseIrregular(disguised.Name);
+        }
+
         // The ordinary definitions of a backup are kept even if they fail, so they are not executed. Its virtual tables are executed in
         // small groups: each failure repeats its group, and a tenant with thousands of failures would delay all restores for hours.
-        var schema = Schema(connection);
         var tables = schema.Where(o => o is { Type: "table", IsVirtual: false }).ToLookup(o => o.Name, StringComparer.OrdinalIgnoreCase);
         var groups =
             _backup is null || schema.Exists(o => o.IsReserved)
@@ -578,6 +584,8 @@ internal sealed class ImportedFile
     /// <param name="IsVirtual">Whether it is a virtual table, which may create shadow tables.</param>
     private sealed record Definition(string Type, string Name, string Sql, bool IsVirtual)
     {
+        public bool IsDeclaredVirtual => new SqlTokens(Sql) is var tokens && tokens.TakeKeyword("CREATE") && tokens.IsKeyword("VIRTUAL");
+
         public bool IsReserved => Name.StartsWith(InternalSchema.Prefix, StringComparison.OrdinalIgnoreCase);
     }
 }

@@ -117,6 +117,10 @@ public sealed class ImportedFileTests : IDisposable
         "*SQLite*"
     )]
     [InlineData(
+        "CREATE VIRTUAL TABLE f USING fts5(a); PRAGMA writable_schema = ON; UPDATE sqlite_master SET rootpage = 3 WHERE name = 'f'",
+        "*was not written by SQLite*"
+    )]
+    [InlineData(
         "CREATE TABLE t(a); CREATE TABLE u(b); PRAGMA writable_schema = ON; UPDATE sqlite_master SET rootpage = "
             + "(SELECT rootpage FROM sqlite_master WHERE name = 'u') WHERE name = 't'",
         "*SQLite found damage in the file*"
