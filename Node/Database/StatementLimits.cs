@@ -35,6 +35,9 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// </summary>
     private const int TemporaryFactor = 4;
 
+    /// <summary>Each statement that changes many rows can leave its pages in the journal, so small databases need more.</summary>
+    private const long FreeJournalBytes = 256 << 20;
+
     /// <summary>An interrupt is gentler than a failed allocation, so SQLite gets this long to notice the time limit by itself.</summary>
     private static readonly TimeSpan _grace = TimeSpan.FromMilliseconds(100);
 
@@ -116,7 +119,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
             Resource.TemporaryFiles => new(
                 FailureCode.TooLarge,
                 $"The statement needs more than {TemporaryFactor} times --max-database ({_bounds!.DatabaseBytesMax} bytes) for sorting, "
-                    + "savepoints and temporary tables, and was stopped. Nothing was changed; process the data in parts."
+                    + "savepoints and temporary tables, and was stopped. Nothing was changed; process the data in several transactions."
             ),
             _ => new(
                 FailureCode.TooLarge,
@@ -209,7 +212,8 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// stores each page at most once, and a database that exceeds its limit must still be able to delete rows.
     /// </summary>
     /// <inheritdoc cref="TryResizeTemporary" path="/param"/>
-    public bool TryGrowJournal(long bytes, long fileBytes) => bytes == 0 || FitsTemporary(fileBytes - (_journalBytes += bytes));
+    public bool TryGrowJournal(long bytes, long fileBytes) =>
+        bytes == 0 || FitsTemporary(fileBytes - (_journalBytes += bytes) - FreeJournalBytes);
 
     private bool FitsTemporary(long bytes)
     {

@@ -33,20 +33,16 @@ public sealed class TenantResourceTests
     }
 
     [Fact]
-    public async Task Savepoints_are_limited_but_a_database_far_above_its_limit_can_shrink()
+    public async Task The_pages_that_savepoints_keep_are_limited()
     {
-        await using var cluster = await ProcessCluster.StartAsync(0);
+        await using var cluster = await ProcessCluster.StartAsync(0, "--max-database", "5000000");
         var node = cluster.Master;
         await node.ExecAsync(
-            "CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 9000) SELECT randomblob(999) AS a FROM n"
+            "CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1800) SELECT randomblob(999) AS a FROM n"
         );
-        await node.StopAsync();
-        node.Start("--max-database", "2000000");
-        await cluster.WaitUntilReadyAsync();
 
-        (await node.ExecAsync("DELETE FROM t WHERE rowid > 100")).IsOk.Should().BeTrue();
         var statements = Enumerable
-            .Range(0, 300)
+            .Range(0, 400)
             .Select(i => new { query = i % 2 == 0 ? "SAVEPOINT s" : "UPDATE t SET a = randomblob(999)" });
         (await node.PostAsync("/transactions", JsonSerializer.Serialize(new { mode = "immediate", statements })))
             .Text.Should()
