@@ -107,7 +107,7 @@ internal sealed partial class AuditLog(Func<TokenSet?> getTokens, TimeProvider t
     {
         // An action may succeed after its client has disconnected, or after its time is over.
         var isRefused = status is >= StatusCodes.Status400BadRequest and < StatusCodes.Status499ClientClosedRequest;
-        if (isRefused ? IsDue($"failed {kind}") : caller.Role == TokenRole.Admin || IsDue(kind))
+        if ((caller.Role == TokenRole.Admin && !isRefused) || IsDue(status < StatusCodes.Status400BadRequest ? kind : $"failed {kind}"))
         {
             LogAction(action, caller.Client, caller.Token ?? "none", status);
         }
