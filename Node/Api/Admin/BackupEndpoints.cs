@@ -211,9 +211,9 @@ internal sealed class BackupEndpoints(
             is [_, ..] later
             ? new(
                 FailureCode.Conflict,
-                $"\"{name}\" was dropped and created again after the backup, and may belong to another tenant now. These newer tokens would "
+                $"\"{name}\" was created again after the backup, and may belong to another tenant now. These newer tokens would "
                     + $"read the earlier data: {NameList.Abbreviate(later.ConvertAll(t => t.Name))}. Nothing was restored; use another "
-                    + "name, or first revoke them or drop the database."
+                    + "name, or first revoke them or drop the database. If they are the backup's own, restore it with its tokens."
             )
             : null;
 
