@@ -29,7 +29,7 @@ public sealed class DocumentedCommandTests : IDisposable
 
     private static readonly string[] _commandStarts = ["distdb ", "openssl rand -hex 32 >", TokenVariable];
 
-    /// <summary>Other tests start nodes, follow changes and move databases.</summary>
+    /// <summary>Other tests start nodes, follow changes, move databases, and restore scheduled backups.</summary>
     private static readonly string[] _testedElsewhere =
     [
         "distdb cluster ",
@@ -38,6 +38,7 @@ public sealed class DocumentedCommandTests : IDisposable
         "distdb recover ",
         "distdb changes ",
         "distdb move ",
+        "distdb restore shop --at ",
     ];
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-documents-");

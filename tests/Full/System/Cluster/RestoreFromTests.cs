@@ -90,7 +90,8 @@ public sealed class RestoreFromTests : IDisposable
                     .GetString()!;
         }
 
-        (await File.ReadAllTextAsync(Lists.Single())).Should().Contain("old_tenant").And.NotContainAny(tokens.Values);
+        var stored = Path.Combine(Backups, BackupList.Read(Lists.Single())!.Tokens.Name);
+        (await File.ReadAllTextAsync(stored)).Should().Contain("old_tenant").And.NotContainAny(tokens.Values);
         await ShouldAcceptOnlyAsync(Options[2..], "admin", "app", "new_tenant");
         await ShouldAcceptOnlyAsync([], "admin", "app", "stolen", "old_tenant");
 
@@ -138,22 +139,22 @@ public sealed class RestoreFromTests : IDisposable
     public async Task Cluster_is_not_ready_until_there_is_a_good_backup()
     {
         await (await StartOldAsync()).DisposeAsync();
-        var tar = Lists.Single();
-        var content = await File.ReadAllBytesAsync(tar);
-        File.Delete(tar);
+        var list = Lists.Single();
+        var content = await File.ReadAllBytesAsync(list);
+        File.Delete(list);
         await using var cluster = ProcessCluster.Create(0, _ => ["--backup-to", Backups, "--archive", "other"]);
 
         await ShouldFailAsync("There is no backup");
         Lists.Should().BeEmpty();
-        await File.WriteAllBytesAsync(tar, content[..^5000]);
-        await ShouldFailAsync("The file is damaged");
+        await File.WriteAllBytesAsync(list, content[..^50]);
+        await ShouldFailAsync("The list is damaged");
 
-        await File.WriteAllBytesAsync(tar, content);
+        await File.WriteAllBytesAsync(list, content);
         await ShouldFailAsync("has no log of the backup's cluster");
-        var entry = Path.GetFileNameWithoutExtension(tar).Split('-')[^1];
+        var entry = Path.GetFileNameWithoutExtension(list).Split('-')[^1];
         await ShouldFailAsync("the entry in --at is ambiguous", "--at", entry);
 
-        cluster.Master.Start("--restore-from", tar, "--at", entry);
+        cluster.Master.Start("--restore-from", list, "--at", entry);
         await cluster.WaitUntilReadyAsync();
         await ShouldContainAsync(cluster.Master, "[[1]]", "early");
 

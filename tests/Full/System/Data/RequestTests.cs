@@ -171,19 +171,21 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     public async Task Index_is_replaced_if_the_address_belongs_to_a_new_cluster()
     {
         await using var fresh = await ProcessCluster.StartAsync(0);
+        var replaced = new RecordingTransport();
+        await using var source = replaced.CreateSource($"Servers={fresh.Master.Address}");
         for (var i = 0; i < 30; i++)
         {
             await _connection.ExecuteAsync("INSERT INTO t VALUES (1)");
         }
 
         var index = await MinIndexAsync();
-        _requests.OnCall = (_, send) => send(fresh.Master.Address);
+        _requests.OnCall = (call, _) => replaced.CallAsync(fresh.Master.Address, call, default);
         await _connection.ExecuteAsync("CREATE TABLE t (a)");
         (await MinIndexAsync()).Should().BeLessThan(index, "a write shows where the log ends");
 
         _requests.OnCall = null;
         await _connection.ExecuteAsync("INSERT INTO t VALUES (1)");
-        _requests.OnCall = (_, send) => send(fresh.Master.Address);
+        _requests.OnCall = (call, _) => replaced.CallAsync(fresh.Master.Address, call, default);
         (await FailAsync(() => _connection.QueryAsync("SELECT 1", commandTimeout: 1))).Code.Should().Be("timeout");
         (await MinIndexAsync()).Should().BeLessThan(index);
     }
