@@ -10,7 +10,7 @@ import { createClient } from '@libsql/client';
 import { createFetch } from '../../../Clients/JavaScript/index.js';
 
 const admin = 'the-first-admins-token-0123456789';
-const env = { ...process.env, DISTDB_TOKEN: admin };
+const env = { ...process.env, DISTDB_TOKEN: admin, DISTDB_TO_TOKEN: admin };
 
 async function start(name) {
   const probe = createServer().listen(0, '127.0.0.1');
