@@ -122,14 +122,22 @@ internal sealed class TenantMeasurement(string executable, int databaseCount, Te
         File.SetUnixFileMode(key, UnixFileMode.UserRead);
 
         // The interval must leave time for the writes after the first backup is stored.
-        var interval = $"{Text(10 + (databaseCount / 100))}s";
+        var interval = $"{Text(10 + (databaseCount / 40))}s";
         await StartAsync("--backup-to", target.FullName, "--backup-every", interval, "--backup-key-file", key).ConfigureAwait(false);
 
         await UntilAsync("the first backup is complete", () => Task.FromResult(CountBackups() > 0)).ConfigureAwait(false);
         var old = ListFiles().Select(file => file.FullName).ToHashSet();
         await WriteSomeAsync().ConfigureAwait(false);
-        var begun = (await _client.GetStatusAsync(Address, cancellation).ConfigureAwait(false)).Backups?.NextAt;
-        if (!(begun > DateTimeOffset.UtcNow))
+
+        // The node plans the next backup only after it has deleted the temporary files of the first.
+        DateTimeOffset? begun = null;
+        await UntilAsync("the second backup is planned", async () =>
+            {
+                begun = (await _client.GetStatusAsync(Address, cancellation).ConfigureAwait(false)).Backups?.NextAt;
+                return begun > DateTimeOffset.UtcNow || CountBackups() > 1;
+            })
+            .ConfigureAwait(false);
+        if (begun is null || CountBackups() > 1)
         {
             throw new ToolException("The second backup began before the writes were complete. Use fewer databases.", ExitCode.Failure);
         }
