@@ -108,6 +108,25 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
     }
 
     [Fact]
+    public async Task A_database_that_keeps_losing_its_records_is_not_migrated_for_ever()
+    {
+        await _shops.CreateAsync("a", "b");
+        _shops.Write("1_t.sql", "CREATE TABLE IF NOT EXISTS t (a)");
+        await _shops.MigrateAsync(Success);
+        await _shops.ExecuteAsync(
+            "a",
+            "CREATE TRIGGER forget AFTER INSERT ON distdb_migrations WHEN new.number = 2 AND (SELECT count(*) FROM t) < 9 "
+                + "BEGIN DELETE FROM distdb_migrations; END"
+        );
+        _shops.Write("2_row.sql", "INSERT INTO t VALUES (1)");
+        _shops.Write("3_u.sql", "CREATE TABLE u (a)");
+
+        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Match("*lost records*\n  1 database: a\n*1 migrated*");
+
+        (await _shops.QueryAsync("SELECT count(*) FROM t")).Should().Be("a,1 b,1");
+    }
+
+    [Fact]
     public async Task A_file_that_has_changed_for_most_databases_is_not_applied_even_with_keep_going()
     {
         await _shops.CreateAsync("b", "c");
