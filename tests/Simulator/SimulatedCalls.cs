@@ -12,9 +12,6 @@ namespace DistDb.Tests.Simulator;
 /// </summary>
 internal sealed class SimulatedCalls(RandomCluster cluster) : TimeProvider, ICallTransport
 {
-    /// <summary>The provider gives up a connection that is silent for this long.</summary>
-    private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(0.5);
-
     private readonly List<Task> _attempts = [];
 
     public override long TimestampFrequency => cluster.Time.TimestampFrequency;
@@ -42,7 +39,9 @@ internal sealed class SimulatedCalls(RandomCluster cluster) : TimeProvider, ICal
         var attempt = DeliverAsync();
         _attempts.RemoveAll(earlier => earlier.IsCompletedSuccessfully);
         _attempts.Add(attempt);
-        await Task.WhenAny(attempt, cluster.Loop.DelayAsync(_silenceMax));
+
+        // A client gives up a silent connection soon. While a proxy answers its pings, only the client's own timeout ends the wait.
+        await Task.WhenAny(attempt, cluster.Loop.DelayAsync(TimeSpan.FromSeconds(cluster.Random.Pick(0.5, 0.5, 0.5, 3))));
         return attempt.IsCompleted && cluster.Random.Next(10) > 0 ? await attempt : null;
 
         async Task<T?> DeliverAsync()
@@ -56,7 +55,7 @@ internal sealed class SimulatedCalls(RandomCluster cluster) : TimeProvider, ICal
     {
         var answer = new TaskCompletionSource<Answer>();
         cluster.Loop.Post(() => _ = cluster.FailFastAsync(AnswerAsync()));
-        return answer.Task;
+        return answer.Task.WaitAsync(cancellation);
 
         async Task AnswerAsync()
         {
@@ -71,7 +70,11 @@ internal sealed class SimulatedCalls(RandomCluster cluster) : TimeProvider, ICal
             );
             WithoutContext(() =>
             {
-                if (result is WriteResult.Done { Index: var index })
+                if (cancellation.IsCancellationRequested)
+                {
+                    cluster.Count("provider: its own timeout");
+                }
+                else if (result is WriteResult.Done { Index: var index })
                 {
                     answer.SetResult(new([], index.Value));
                 }

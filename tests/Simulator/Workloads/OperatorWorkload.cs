@@ -1,15 +1,20 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Status;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>What an operator does while the clients work. None of it may harm them, or stop a node.</summary>
 internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster)
 {
+    private readonly Dictionary<(string Name, long Position), string> _backups = [];
+
     public override IEnumerable<Task> Start(CancellationToken stop) =>
         [
             RepeatAsync(LookAsync, 0.5, stop),
+            RepeatAsync(BackUpAsync, 4, stop),
             RepeatAsync(() => Random.Pick(VerifyAsync, PromoteAsync, MigrateAsync, MigrateAsync, SaveQueryAsync)(), 3, stop),
         ];
 
@@ -40,6 +45,23 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
             Cluster.Count("cancellation");
         }
     }
+
+    /// <summary>A scheduled backup skips a database whose last entry is the same. So its content must be the same, on any node.</summary>
+    private async Task BackUpAsync() => await Backup.TransferAsync(Cluster, await Cluster.DrawProcessAsync(), async (node, folder) =>
+        {
+            using var snapshot = (await node.Backups.PinAsync(name: null, isStrong: false, default)).Snapshot;
+            foreach (var database in snapshot?.Databases ?? [])
+            {
+                var content = ContentHash.Of(snapshot!.Write(database, folder, default));
+                if (!_backups.TryAdd((database.Name, database.Position), content) && !Cluster.HasChangedFiles)
+                {
+                    Cluster.Count("backup of an unchanged database");
+                    Require(_backups[(database.Name, database.Position)] == content, $"Node {node.Id} has other content in {database}.");
+                }
+            }
+
+            return new WriteResult.Done(default, []);
+        });
 
     private async Task VerifyAsync()
     {

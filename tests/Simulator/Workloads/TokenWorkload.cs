@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
@@ -9,12 +10,18 @@ namespace DistDb.Tests.Simulator.Workloads;
 /// <summary>Creates a token, uses it, and revokes it, always with the same name. No node may accept it after the revocation.</summary>
 internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
 {
+    private const string Abuse = "UPDATE canary SET n = -1000000";
+
     private int _nameNumber;
     private Caller? _revoked;
+
+    /// <summary>Whether an offline write is one of this workload's, which must all become conflicts.</summary>
+    public static bool IsAbuse(OfflineWrite write) => write.Command.Statements is [{ Sql: Abuse }];
 
     public override IEnumerable<Task> Start(CancellationToken stop) =>
         [
             RepeatAsync(LiveAsync, 1, stop),
+            RepeatAsync(AbuseOfflineAsync, 0.3, stop),
             RepeatAsync(
                 () =>
                     _revoked is { } caller ? AbuseAsync(Random.Pick(caller, caller, new(caller.Client, Token: null))) : Task.CompletedTask,
@@ -110,7 +117,7 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
     {
         var read = RequireNoReadAsync(await Cluster.DrawProcessAsync(), caller, new(IsStrong: true));
         var write = Random.Pick(
-            RandomCluster.Write("main", "UPDATE canary SET n = -1000000"),
+            RandomCluster.Write("main", Abuse),
             RandomCluster.Write(new SaveQueryOperation(new("main", "abuse", FileDamage.Look)))
         );
         Require(
@@ -118,6 +125,25 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
             $"A write with the revoked {caller} has succeeded."
         );
         await read;
+    }
+
+    /// <summary>A node that has missed the revocation keeps the write in its outbox. The cluster must refuse it later.</summary>
+    private async Task AbuseOfflineAsync()
+    {
+        var process = await Cluster.DrawProcessAsync();
+        var outbox = process.Node!.Offline.Outbox;
+        foreach (var conflict in OfflineWritesOf(outbox, "main").Where(write => IsAbuse(write) && write.Conflict is not null))
+        {
+            outbox.Discard("main", conflict.Id, withOrphans: true);
+        }
+
+        if (_revoked is { } caller && process.Node.Tokens.Current?.FindById(caller.TokenId!) is not null)
+        {
+            var write = RandomCluster.Write("main", Abuse) with { Caller = caller };
+            var result = await Cluster.WriteOfflineAsync(process, write, FailureCode.Unauthorized, FailureCode.Conflict);
+            Require(result is not WriteResult.Done, $"An offline write with the revoked {caller} was committed.");
+            Cluster.Count($"offline write with a revoked token: {(result is WriteResult.Tentative ? "kept" : "refused")}");
+        }
     }
 
     private async Task RequireNoReadAsync(SimulatedProcess process, Caller caller, ReadConsistency consistency)

@@ -220,9 +220,10 @@ internal abstract class Workload(RandomCluster cluster)
     {
         foreach (var write in OfflineWritesOf(outbox, database).Where(write => write.Conflict is not null))
         {
-            _ = retries(write)
-                ? outbox.Retry(database, write.Id, retried => retried)
-                : outbox.Discard(database, write.Id, withOrphans: true);
+            _ =
+                !TokenWorkload.IsAbuse(write) && retries(write)
+                    ? outbox.Retry(database, write.Id, retried => retried)
+                    : outbox.Discard(database, write.Id, withOrphans: true);
         }
     }
 
