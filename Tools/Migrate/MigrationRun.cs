@@ -164,7 +164,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             await ReadAsync(state, cancellation);
         }
 
-        for (var failureCount = 0; IsPending(state); )
+        for (var (failureCount, restartCount) = (0, 0); IsPending(state); )
         {
             var position = state.AppliedCount!.Value;
             try
@@ -186,17 +186,17 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             }
             catch (MigrationException e)
             {
-                // Another run may have applied the file, or the database was dropped. Then its new state decides.
+                // Another run may have applied the file, or the database was dropped or restored. Then its new state decides.
                 await ReadAsync(state, cancellation);
                 var mayRepeat = e.Cause?.Code == ErrorCodes.TransactionLost && ++failureCount < AttemptsMax;
                 if (state is { IsDropped: false, IsMismatch: false } && state.AppliedCount == position && !mayRepeat)
                 {
                     Fail(state, e.Message);
                 }
-                else if (IsPending(state) && state.AppliedCount < position)
+                else if (IsPending(state) && state.AppliedCount < position && ++restartCount > 1)
                 {
                     // Otherwise a tenant that keeps deleting its records would keep the run going for ever.
-                    Fail(state, "It has lost records of migrations during this run. If it was restored, repeat the command.");
+                    Fail(state, "It has lost records of migrations twice during this run. If it was restored, repeat the command.");
                 }
             }
         }

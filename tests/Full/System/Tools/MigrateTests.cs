@@ -123,7 +123,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
 
         (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Match("*lost records*\n  1 database: a\n*1 migrated*");
 
-        (await _shops.QueryAsync("SELECT count(*) FROM t")).Should().Be("a,1 b,1");
+        (await _shops.QueryAsync("SELECT count(*) FROM t")).Should().Be("a,2 b,1");
     }
 
     [Fact]
