@@ -49,6 +49,31 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    public async Task Token_of_the_database_gets_its_address_while_a_node_deletes_the_file()
+    {
+        await using var source = await TenantCluster.StartAsync();
+        await using var target = await ScenarioCluster.FormAsync(null, size: 1);
+        await CreateTokenAsync(source, "admin");
+        await CreateTokenAsync(source, "tenant", "b");
+        var token = source[0].Tokens.Current!.For("b").Single();
+        var id = await FenceAsync(source, target);
+        Done(await StepAsync(source, id, MoveStep.Commit, [token.Id]));
+        await source.SettleAsync();
+
+        var deletion = DeleteAsync(source, id);
+        while (source.Running.Any(node => node.Databases.Names.Contains("b")))
+        {
+            source
+                .Running.Select(node => node.Authority.Check(StoredToken.CallerOf("127.0.0.1", token), "b")?.Address)
+                .Should()
+                .AllBe(Address);
+            await source.Loop.DelayAsync(TimeSpan.FromMilliseconds(1));
+        }
+
+        Done(await deletion);
+    }
+
+    [Scenario]
     public async Task Lagging_node_does_not_refuse_a_feed_for_a_move_that_was_taken_back()
     {
         await using var source = await TenantCluster.StartAsync();

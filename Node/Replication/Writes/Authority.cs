@@ -105,12 +105,15 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
             ),
             var token when database is null || token.Databases.Count == 0 => null,
             var token when !token.MayUse(database) => token.RefusalOf(database),
-            _ when rules.Dropping.Contains(database) => new(
+            _ when !rules.Dropping.Contains(database) => null,
+
+            // The file that is being deleted is not an earlier database, but the one of this token. Its client needs the new address.
+            _ when rules.Moves.GetValueOrDefault(database) is { State: MoveState.Moved } move => move.RefusalOf(database),
+            _ => new(
                 FailureCode.NotReady,
                 $"This node still has an earlier database with the name \"{database}\". Nothing was done; try again in a moment, or "
                     + "use another node."
             ),
-            _ => null,
         };
     }
 

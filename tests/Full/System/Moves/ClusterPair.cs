@@ -88,8 +88,11 @@ public sealed class ClusterPair : IAsyncLifetime
         );
         foreach (var node in Source.Nodes)
         {
-            await Source.WaitUntilAsync("each node has the token", async () =>
+            // A node accepts a token as soon as it is committed, which can be before the node has created the database's file.
+            var query = $$"""{"command":"query","database":"{{database}}","query":"SELECT * FROM t"}""";
+            await Source.WaitUntilAsync("each node has the token and the table", async () =>
                 (await node.GetAsync("/tokens")).Text.Contains($"\"{database}\"", StringComparison.Ordinal)
+                && (await node.PostAsync(query)).IsOk
             );
         }
 

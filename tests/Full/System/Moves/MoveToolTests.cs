@@ -316,7 +316,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
 
         (await feed.ReadToEndAsync()).Should().Contain("event: moved").And.Contain($"\"address\":\"{AddressOf(Target)}\"");
         using var again = await http.GetAsync("/changes?database=told");
-        again.StatusCode.Should().Be(HttpStatusCode.MisdirectedRequest);
+        again.StatusCode.Should().Be(HttpStatusCode.MisdirectedRequest, "{0}", await again.Content.ReadAsStringAsync());
         (await Source.Master.GetAsync("/backup/told")).Code.Should().Be("moved");
         (await Source.Master.PostAsync("/transactions", """{"database":"told"}""")).Code.Should().Be("moved");
         (await Source.Master.PostAsync("""{"command":"exec","database":"told","query":"DELETE FROM t","wait":false}"""))
