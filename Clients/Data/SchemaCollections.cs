@@ -207,7 +207,7 @@ internal static class SchemaCollections
 
         using var command = connection.CreateCommand();
         command.CommandText = query.Sql;
-        foreach (var (i, restriction) in restrictions.Index())
+        foreach (var (i, restriction) in restrictions.Select((restriction, i) => (i, restriction)))
         {
             command.Parameters.AddWithValue($"${i}", restriction);
         }

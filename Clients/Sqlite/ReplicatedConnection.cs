@@ -16,7 +16,7 @@ internal sealed class ReplicatedConnection
     /// <summary>More than the queries of most applications. Those that write values into their SQL would need any number.</summary>
     private const int DescriptionsMax = 1000;
 
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private readonly DistDbConnection _connection;
     private readonly Callbacks _callbacks;
 

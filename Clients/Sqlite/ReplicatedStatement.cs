@@ -128,7 +128,10 @@ internal sealed class ReplicatedStatement
     /// <summary>Returns the number of a parameter, from 1; or 0.</summary>
     public int NumberOf(string name)
     {
-        _numbers ??= ParameterNames.Index().Where(p => p.Item is not null).ToDictionary(p => p.Item!, p => p.Index + 1);
+        _numbers ??= ParameterNames
+            .Select((each, i) => (Name: each, Number: i + 1))
+            .Where(p => p.Name is not null)
+            .ToDictionary(p => p.Name!, p => p.Number);
         return _numbers.GetValueOrDefault(name);
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
@@ -15,7 +16,8 @@ namespace DistDb.Sqlite;
 /// library. What only a file can do throws <see cref="NotSupportedException"/>. Thread safe.
 /// </summary>
 /// <param name="local">The real library.</param>
-internal sealed class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
+[SuppressMessage("Performance", "CA1852", Justification = "It needs virtual methods for newer versions of its interface.")]
+internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
 {
     private const string Main = "main";
 
@@ -129,14 +131,8 @@ internal sealed class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
             }
         }
 
-        // The caller frees the message with sqlite3_free.
-        var message = code == SQLITE_OK ? [] : utf8z.GetZeroTerminatedUTF8Bytes(connection.ErrorMessage);
-        errMsg = local.sqlite3_malloc(message.Length);
-        if (errMsg != 0)
-        {
-            Marshal.Copy(message, 0, errMsg, message.Length);
-        }
-
+        // The caller frees the message with sqlite3_free, and SQLitePCLRaw 2.1 has no sqlite3_malloc. An odd address marks it as ours.
+        errMsg = code == SQLITE_OK ? 0 : Marshal.StringToCoTaskMemUTF8($" {connection.ErrorMessage}") + 1;
         return code;
     }
 
@@ -419,12 +415,6 @@ internal sealed class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
     public sqlite3_backup sqlite3_backup_init(sqlite3 destDb, utf8z destName, sqlite3 sourceDb, utf8z sourceName) =>
         FileOf(Of(destDb) is null ? sourceDb : destDb).sqlite3_backup_init(destDb, destName, sourceDb, sourceName);
 
-    public nint sqlite3_serialize(sqlite3 db, utf8z schema, out long size, int flags) =>
-        FileOf(db).sqlite3_serialize(db, schema, out size, flags);
-
-    public int sqlite3_deserialize(sqlite3 db, utf8z schema, nint data, long szDb, long szBuf, int flags) =>
-        FileOf(db).sqlite3_deserialize(db, schema, data, szDb, szBuf, flags);
-
     public int sqlite3_snapshot_get(sqlite3 db, utf8z schema, out nint snap) => FileOf(db).sqlite3_snapshot_get(db, schema, out snap);
 
     public int sqlite3_snapshot_open(sqlite3 db, utf8z schema, sqlite3_snapshot snap) => FileOf(db).sqlite3_snapshot_open(db, schema, snap);
@@ -545,11 +535,17 @@ internal sealed class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
 
     public int sqlite3_strnicmp(nint p, nint q, int n) => local.sqlite3_strnicmp(p, q, n);
 
-    public nint sqlite3_malloc(int n) => local.sqlite3_malloc(n);
-
-    public nint sqlite3_malloc64(long n) => local.sqlite3_malloc64(n);
-
-    public void sqlite3_free(nint p) => local.sqlite3_free(p);
+    public void sqlite3_free(nint p)
+    {
+        if ((p & 1) == 0)
+        {
+            local.sqlite3_free(p);
+        }
+        else
+        {
+            Marshal.FreeCoTaskMem(p - 1);
+        }
+    }
 
     public int sqlite3_initialize() => local.sqlite3_initialize();
 
@@ -564,6 +560,25 @@ internal sealed class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
     public int sqlite3_keyword_count() => local.sqlite3_keyword_count();
 
     public int sqlite3_keyword_name(int i, out string name) => local.sqlite3_keyword_name(i, out name);
+
+    // What newer versions of SQLitePCLRaw have added. The runtime takes a virtual method with the same signature as its implementation.
+
+    private delegate nint Serialize(sqlite3 db, utf8z schema, out long size, int flags);
+
+    private delegate int Deserialize(sqlite3 db, utf8z schema, nint data, long szDb, long szBuf, int flags);
+
+    public virtual nint sqlite3_serialize(sqlite3 db, utf8z schema, out long size, int flags) =>
+        Newer<Serialize>(FileOf(db))(db, schema, out size, flags);
+
+    public virtual int sqlite3_deserialize(sqlite3 db, utf8z schema, nint data, long szDb, long szBuf, int flags) =>
+        Newer<Deserialize>(FileOf(db))(db, schema, data, szDb, szBuf, flags);
+
+    public virtual nint sqlite3_malloc(int n) => Newer<Func<int, nint>>(local)(n);
+
+    public virtual nint sqlite3_malloc64(long n) => Newer<Func<long, nint>>(local)(n);
+
+    private static T Newer<T>(ISQLite3Provider library, [CallerMemberName] string function = "")
+        where T : Delegate => typeof(ISQLite3Provider).GetMethod(function)!.CreateDelegate<T>(library);
 
     private static ReplicatedConnection? Of(sqlite3 db) => Handles.Find<ReplicatedConnection>(db);
 

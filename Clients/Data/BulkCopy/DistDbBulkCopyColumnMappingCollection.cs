@@ -23,7 +23,9 @@ public sealed class DistDbBulkCopyColumnMappingCollection : Collection<DistDbBul
     internal (int Source, string Destination)[] Resolve(string[] source)
     {
         (int Source, string Destination)[] columns =
-            Count == 0 ? [.. source.Index()] : [.. this.Select(mapping => (Find(mapping, source), mapping.DestinationColumn))];
+            Count == 0
+                ? [.. source.Select((name, i) => (i, name))]
+                : [.. this.Select(mapping => (Find(mapping, source), mapping.DestinationColumn))];
 
         // SQLite would accept that, and use one of the values.
         var repeated = columns

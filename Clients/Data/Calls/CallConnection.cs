@@ -19,7 +19,7 @@ internal sealed class CallConnection : IFrameReceiver
     private readonly ConnectionLimits _limits;
 
     // Guards the next fields.
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private readonly Dictionary<uint, SocketCall> _calls = [];
     private uint _lastNumber;
     private bool _isWatched;
@@ -280,7 +280,7 @@ internal sealed class CallConnection : IFrameReceiver
         private MessageBuffer? _message;
 
         private bool _isAnswered;
-        private bool _isWaiting = true;
+        private int _isWaiting = 1;
 
         public uint Number => number;
 
@@ -372,7 +372,7 @@ internal sealed class CallConnection : IFrameReceiver
 
         private void StopWaiting()
         {
-            if (Interlocked.Exchange(ref _isWaiting, false))
+            if (Interlocked.Exchange(ref _isWaiting, 0) == 1)
             {
                 Interlocked.Decrement(ref connection._waitingCount);
             }

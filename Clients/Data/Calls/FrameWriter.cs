@@ -12,14 +12,14 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
     /// <summary>With this many unsent bytes, writers wait. So a peer that does not read costs little memory.</summary>
     private const int UnsentBytesMax = Frame.PayloadBytesMax;
 
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
 
     // In the order of arrival, so that long messages take turns with each other and with short ones.
     private readonly LinkedList<Waiter> _waiters = [];
     private WireWriter _unsent = new();
     private WireWriter _sending = new();
     private bool _isSending;
-    private bool _isQueued;
+    private int _isQueued;
     private bool _isLost;
 
     /// <summary>Whether all frames have been passed to the socket.</summary>
@@ -94,7 +94,7 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
     /// <summary>Flushes behind the work that the thread pool has queued, so that the frames of that work are included.</summary>
     public void FlushSoon()
     {
-        if (!Interlocked.Exchange(ref _isQueued, true))
+        if (Interlocked.Exchange(ref _isQueued, 1) == 0)
         {
             ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
         }
@@ -126,7 +126,7 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
 
     void IThreadPoolWorkItem.Execute()
     {
-        Volatile.Write(ref _isQueued, false);
+        Volatile.Write(ref _isQueued, 0);
         Flush();
     }
 

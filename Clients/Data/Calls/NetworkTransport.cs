@@ -8,7 +8,7 @@ namespace DistDb.Data.Calls;
 internal sealed class NetworkTransport(NodeHttp http, ConnectionLimits limits) : ICallTransport
 {
     private readonly ConcurrentDictionary<Uri, Task<CallConnection>> _connections = [];
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
 
     /// <inheritdoc/>
     public Task<Answer> CallAsync(Uri server, Call call, CancellationToken cancellation) =>

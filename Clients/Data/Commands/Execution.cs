@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
@@ -283,6 +284,10 @@ internal sealed class Execution
         }
     }
 
+    /// <summary>It begins with the time, so that nodes add it at the end of their index of ids.</summary>
+    private static string NewOfflineId() =>
+        $"{TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds():x12}{RandomNumberGenerator.GetHexString(20, lowercase: true)}";
+
     private Call NewCall(Route route, CallKind kind, CallStatement[] statements, CallOptions options) =>
         new(kind, statements)
         {
@@ -298,7 +303,7 @@ internal sealed class Execution
         var id = route.Ids.Take();
 
         // An offline write is still in progress after its answer, so it cannot be part of a session.
-        call = call with { Id = call.Has(CallOptions.Offline) ? Guid.CreateVersion7().ToString("N") : id.ToString() };
+        call = call with { Id = call.Has(CallOptions.Offline) ? NewOfflineId() : id.ToString() };
         Answer answer;
         try
         {

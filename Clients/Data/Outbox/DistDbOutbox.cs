@@ -15,7 +15,7 @@ public sealed class DistDbOutbox
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
     private readonly DistDbDataSource _source;
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private EventHandler<DistDbOutboxWrite>? _conflictFound;
 
     // Identifies the current watch; null if there is none.
@@ -144,7 +144,11 @@ public sealed class DistDbOutbox
         SendAsync<IReadOnlyList<DistDbOutboxWrite>>(
             $"/outbox?limit={ListedMax}{filter}",
             isChange: false,
-            body => [.. JsonElement.Parse(body).GetProperty("writes").EnumerateArray().Select(write => new DistDbOutboxWrite(write))],
+            body =>
+            {
+                using var json = JsonDocument.Parse(body);
+                return [.. json.RootElement.Clone().GetProperty("writes").EnumerateArray().Select(write => new DistDbOutboxWrite(write))];
+            },
             cancellation
         );
 

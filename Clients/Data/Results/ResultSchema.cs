@@ -49,7 +49,7 @@ internal static class ResultSchema
             (SchemaTableOptionalColumn.IsAutoIncrement, typeof(bool)),
             (SchemaTableColumn.IsLong, typeof(bool))
         );
-        foreach (var (i, origin) in origins.Index())
+        foreach (var (i, origin) in origins.Select((origin, i) => (i, origin)))
         {
             var isAliased = origin?.Column != reader.GetName(i);
             table.Rows.Add(

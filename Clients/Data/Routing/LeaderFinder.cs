@@ -14,7 +14,7 @@ internal sealed class LeaderFinder(int serverCount, Func<int, Task<int?>> findId
     /// <summary>Time between searches for the same leader, which may be unreachable or not among the servers.</summary>
     private static readonly TimeSpan _searchInterval = TimeSpan.FromSeconds(10);
 
-    private readonly Lock _lock = new();
+    private readonly object _lock = new();
     private int _place = None;
     private int? _wanted;
     private long _searchedAt;

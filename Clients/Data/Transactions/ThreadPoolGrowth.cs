@@ -15,7 +15,7 @@ internal static class ThreadPoolGrowth
     /// <summary>The pool counts as blocked if no work item ends for this long although some are queued.</summary>
     private static readonly TimeSpan _patience = TimeSpan.FromMilliseconds(20);
 
-    private static readonly Lock _lock = new();
+    private static readonly object _lock = new();
     private static long _lookedAt;
     private static long _completedCount;
 
