@@ -155,7 +155,7 @@ internal sealed partial class ClusterRestore(
     private async Task<PointInTimeReport> RollForwardAsync(ExtractedBackup backup, CancellationToken cancellationToken)
     {
         var main = backup.Point;
-        if (archive is null || Target.Index == main.Index)
+        if (archive is null || (Target.Index == main.Index && !backup.HasGaps))
         {
             return backup.ReportUnchanged();
         }
@@ -163,10 +163,12 @@ internal sealed partial class ClusterRestore(
         using var files = new ArchiveFiles(archive);
         if (await files.ListAsync(main.ClusterId ?? Guid.Empty, cancellationToken) is [])
         {
-            throw new PointInTimeException(
-                $"The archive {archive.Target} has no log of the backup's cluster. Correct --archive; or, to restore only the backup, "
-                    + $"name its file and add --at {main.Index}."
-            );
+            return Target.Index == main.Index
+                ? backup.ReportUnchanged()
+                : throw new PointInTimeException(
+                    $"The archive {archive.Target} has no log of the backup's cluster. Correct --archive; or, to restore only the backup, "
+                        + $"name its file and add --at {main.Index}."
+                );
         }
 
         return backup.RollForward([archive.Target], Target, local.Extensions, options.Keys, progress: null, cancellationToken);

@@ -28,6 +28,9 @@ internal sealed class ExtractedBackup
     /// <summary>All its databases, sorted, including those that were not wanted.</summary>
     public IReadOnlyList<string> Names { get; }
 
+    /// <summary>Whether a wanted database needs the archive to reach <see cref="Point"/>, because its backup had failed.</summary>
+    public bool HasGaps => _behind.Count > 0;
+
     /// <summary>Saves databases of a list or a tar archive, and checks them. Of a list, it reads only their objects.</summary>
     /// <param name="source">Where the backup is stored.</param>
     /// <param name="path">Its local file, which is not encrypted.</param>

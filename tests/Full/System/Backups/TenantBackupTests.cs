@@ -106,6 +106,25 @@ public sealed class TenantBackupTests : IAsyncLifetime
         (await RunAsync("young", "SELECT v FROM t")).Rows.Should().Be("[[7]]");
     }
 
+    [Theory]
+    [InlineData("log", "[[2]]")]
+    [InlineData("empty", "[[1]]")]
+    public async Task A_new_cluster_rolls_a_failed_database_forward_to_the_entry_of_its_list(string archive, string rows)
+    {
+        var (_, good) = await WaitForListAsync((await RunAsync("main", "CREATE TABLE t (v)")).Index);
+        var (path, list) = await WaitForListAsync((await RunAsync("shop", "UPDATE t SET v = 2")).Index);
+        await _cluster.WaitUntilArchivedAsync((await RunAsync("shop", "UPDATE t SET v = 3")).Index);
+        await Node.StopAsync();
+        var failed = good.Databases[2] with { Gap = new(good.Point.Index, good.Point.TimeMs, "") };
+        await File.WriteAllBytesAsync(path, (list with { Databases = [.. list.Databases.Take(2), failed] }).ToBytes());
+
+        string[] options = ["--restore-from", path, "--archive", PathOf(archive), "--at", $"{list.Point.Index}"];
+        await using var restored = await ProcessCluster.StartAsync(0, options);
+
+        restored.Master.Authenticate(GuardedCluster.Admin);
+        (await restored.Master.PostAsync("""{"command":"query","database":"shop","query":"SELECT v FROM t"}""")).Rows.Should().Be(rows);
+    }
+
     [Fact]
     public async Task A_column_that_depends_on_itself_is_refused_but_one_from_an_earlier_version_is_backed_up()
     {
