@@ -31,10 +31,13 @@ internal sealed record ListedDatabase(
 internal sealed record BackupGap(long Index, long TimeMs, string Reason)
 {
     /// <summary>
-    /// Without an object, the name of the last backup before the failure, which does not expire. It may have the database in a form that a
-    /// list cannot share, such as a tar archive. It also keeps the archived upload of an import, which precedes the creation.
+    /// Without an object, the name of an earlier backup, which does not expire. Either it has the database in a form that a list cannot
+    /// share, such as a tar archive, or it precedes the creation, and so keeps the archived upload of an import.
     /// </summary>
     public string? EarlierBackup { get; init; }
+
+    /// <summary>The <see cref="BackupList.UploadIndex"/> at <see cref="Index"/>; 0 if there is no earlier backup that knows it.</summary>
+    public long? UploadIndex { get; init; }
 }
 
 /// <summary>
@@ -57,13 +60,17 @@ internal sealed partial record BackupList(
 {
     private const string Signature = "distdb backup list ";
 
+    /// <inheritdoc cref="Replication.Transfers.IBackupSnapshot.UploadIndex"/>
+    public long? UploadIndex { get; init; }
+
     /// <summary>The names of all its objects.</summary>
     [JsonIgnore]
     public IEnumerable<string> Objects => Databases.Select(database => database.Object?.Name).OfType<string>().Append(Tokens.Name);
 
     /// <summary>The entry after which it needs the archive.</summary>
     [JsonIgnore]
-    public long OldestIndex => Databases.Min(database => database.Gap?.Index) ?? Point.Index;
+    public long OldestIndex =>
+        Math.Min(UploadIndex ?? Point.Index, Databases.Min(one => one.Gap?.UploadIndex ?? one.Gap?.Index) ?? Point.Index);
 
     /// <summary>Reads a file that is not encrypted; null if it is another kind of file.</summary>
     /// <exception cref="InvalidDataException">It is damaged, or of a later version.</exception>

@@ -301,7 +301,7 @@ internal sealed partial class BackupSchedule(
             var neededAfter = await store.PruneAsync(cluster, cancellationToken);
             if (PruneArchive is not null && backups.Count > 1)
             {
-                // Count the backups that were just deleted, too: a file that was being imported during a backup needs earlier entries.
+                // Count the backups that were just deleted, too: a tar archive does not say which earlier entries an upload needs.
                 await PruneArchive(Math.Min(neededAfter, backups.Min(b => b.Index)), cancellationToken);
             }
 

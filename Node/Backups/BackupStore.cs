@@ -110,13 +110,17 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
                 BackupObject.Transfers(cancellation),
                 BackUpAsync
             );
+            await FindEarlierAsync(snapshot, listed, backups.Where(backup => backup.Cluster == name.Cluster), existing, cancellation);
             TokenFile.Write(folder, snapshot.Tokens);
             var tokens = await StoreAsync(
                 Path.Combine(folder, TokenFile.Name),
                 MayKeep(previous?.Tokens, TokenFile.Name) ? previous!.Tokens : null,
                 cancellation
             );
-            var list = new BackupList(point, tokens, [.. snapshot.Databases.Select(database => listed[database.Name])], keys?.CurrentId);
+            var list = new BackupList(point, tokens, [.. snapshot.Databases.Select(database => listed[database.Name])], keys?.CurrentId)
+            {
+                UploadIndex = snapshot.UploadIndex,
+            };
             if ((await target.ListAsync(cancellation)).Except(backups).FirstOrDefault(other => other.Cluster == name.Cluster) is { } rival)
             {
                 // This node was paused, and has lost its lock. The other one may be deleting objects that this list names.
@@ -157,20 +161,14 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             {
                 // Smaller databases may still fit into the target. Its other failures affect all.
                 var old = Find(database);
-                listed[database.Name] =
-                    old is { Object: { } kept } && existing.Contains(kept.Name)
-                        ? old with
+                listed[database.Name] = Inherit(old, previous, existing, e.Message)
+                    ?? fresh with
+                    {
+                        Gap = new(database.Creation > point.Index ? 0 : Math.Max(0, database.Creation - 1), TimeMs: 0, e.Message)
                         {
-                            Gap = new(old.Gap?.Index ?? previous!.Point.Index, old.Gap?.TimeMs ?? previous!.Point.TimeMs, e.Message),
-                        }
-                        : fresh with
-                        {
-                            Gap = new(database.Creation > point.Index ? 0 : Math.Max(0, database.Creation - 1), TimeMs: 0, e.Message)
-                            {
-                                EarlierBackup = old?.Gap?.EarlierBackup
-                                    ?? backups.LastOrDefault(b => b.Cluster == name.Cluster)?.ToString(),
-                            },
-                        };
+                            EarlierBackup = old?.Gap?.EarlierBackup,
+                        },
+                    };
             }
         }
 
@@ -236,6 +234,76 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// <summary>Each database's week begins at another time, so that no backup writes all of them.</summary>
     private static long WeekOf(BackupName backup, string owner) =>
         (backup.MadeAt.ToUnixTimeSeconds() + XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(owner))) / RenewalS;
+
+    /// <summary>A database of an earlier list, with a gap since its last good backup; null if it has no object that exists.</summary>
+    private static ListedDatabase? Inherit(ListedDatabase? old, BackupList? list, HashSet<string> existing, string reason)
+    {
+        if (list is null || old?.Object is null || !existing.Contains(old.Object.Name))
+        {
+            return null;
+        }
+
+        var gap = old.Gap ?? new(list.Point.Index, list.Point.TimeMs, reason) { UploadIndex = list.UploadIndex };
+        return old with { Gap = gap with { Reason = reason } };
+    }
+
+    /// <summary>
+    /// Gives each failed database without an object the one of an older list, or else a <see cref="BackupGap.EarlierBackup"/>. The newest
+    /// backup may be useless for it, and keeping only that would let its last good one expire.
+    /// </summary>
+    /// <param name="backups">The cluster's backups, oldest first.</param>
+    /// <param name="existing">The names of the objects in the target.</param>
+    private async Task FindEarlierAsync(
+        IBackupSnapshot snapshot,
+        ConcurrentDictionary<string, ListedDatabase> listed,
+        IEnumerable<BackupName> backups,
+        HashSet<string> existing,
+        CancellationToken cancellation
+    )
+    {
+        var lacking = snapshot.Databases.Where(one => listed[one.Name].Object is null).ToDictionary(one => one.Name, one => one.Creation);
+        string? unreadable = null;
+        foreach (var backup in backups.Reverse().TakeWhile(_ => lacking.Count > 0))
+        {
+            BackupList? list;
+            try
+            {
+                list = backup.IsList ? await ReadAsync(backup, isTrusted: true, cancellation) : null;
+            }
+            catch (InvalidDataException)
+            {
+                unreadable ??= $"{backup}";
+                continue;
+            }
+
+            foreach (var (name, _) in lacking.Where(creation => list is null || list.Point.Index < creation.Value).ToList())
+            {
+                Keep(name, $"{backup}");
+                lacking.Remove(name);
+            }
+
+            foreach (var old in list?.Databases.Where(one => lacking.ContainsKey(one.Name)) ?? [])
+            {
+                if (Inherit(old, list, existing, listed[old.Name].Gap!.Reason) is { } inherited)
+                {
+                    listed[old.Name] = inherited;
+                    lacking.Remove(old.Name);
+                }
+            }
+        }
+
+        foreach (var name in lacking.Keys)
+        {
+            // A list that cannot be read is better than none, because it may only need another key.
+            Keep(name, listed[name].Gap!.EarlierBackup ?? unreadable);
+        }
+
+        void Keep(string name, string? backup)
+        {
+            var gap = listed[name].Gap! with { EarlierBackup = backup, UploadIndex = backup is null ? 0 : null };
+            listed[name] = listed[name] with { Gap = gap };
+        }
+    }
 
     /// <summary>Writes a list, and withdraws it if an object is gone by now. Returns its size.</summary>
     private async Task<long> PublishAsync(BackupList list, BackupName name, CancellationToken cancellation)

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Replication;
@@ -12,6 +13,20 @@ public sealed class ImportTests : IDisposable
     private readonly DirectoryInfo _files = Directory.CreateTempSubdirectory("distdb-import-");
 
     public void Dispose() => _files.Delete(recursive: true);
+
+    [Scenario]
+    public async Task Backup_knows_where_an_upload_in_progress_has_begun()
+    {
+        await using var cluster = await TenantCluster.StartAsync(size: 1);
+        using var before = (await cluster[0].Backups.PinAsync(null, isStrong: true, default)).Snapshot!;
+        var staging = new CreateDatabaseOperation(DatabaseName.StagingOf(Guid.AllBitsSet, isCopy: true), IfNotExists: true);
+        var begun = (WriteResult.Done)await cluster[0].Writes.SubmitAsync(staging, Caller.Node, default);
+        await TenantCluster.WriteAsync(cluster, 0, "a");
+
+        using var during = (await cluster[0].Backups.PinAsync(null, isStrong: true, default)).Snapshot!;
+
+        (before.UploadIndex, during.UploadIndex).Should().Be((null, begun.Index.Value - 1));
+    }
 
     [Scenario]
     public async Task Large_import_truncates_the_log_and_reaches_a_follower_that_crashes_during_it()

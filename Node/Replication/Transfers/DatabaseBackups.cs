@@ -98,7 +98,14 @@ internal sealed class DatabaseBackups(
         // The snapshot selects the databases, because an earlier list could lack one that exists at its entry. The tokens must be of the
         // same entry: if a database is dropped and its name reused meanwhile, one tenant's token would open the data of the other.
         WriteRules? rules = null;
-        if (await pinner.PinAsync(name, LogIndex.Zero, cancellationToken, atEntry: () => rules = applied.Rules) is not { } content)
+        long? uploadIndex = null;
+        void AtEntry()
+        {
+            rules = applied.Rules;
+            uploadIndex = name is null ? databases.Names.Where(DatabaseName.IsStaging).Min(databases.CreationOf) - 1 : null;
+        }
+
+        if (await pinner.PinAsync(name, LogIndex.Zero, cancellationToken, AtEntry) is not { } content)
         {
             const string Detail = "This node is still replaying its log. Nothing was done; try again in a moment, or use another node.";
             return (null, new(FailureCode.NotReady, Detail));
@@ -122,7 +129,7 @@ internal sealed class DatabaseBackups(
             content.Positions[database],
             copyIndexes.GetValueOrDefault(database)
         ));
-        return (new Snapshot(content, [.. versions], rules!, databases.Extensions), null);
+        return (new Snapshot(content, [.. versions], rules!, databases.Extensions) { UploadIndex = uploadIndex }, null);
     }
 
     /// <summary>The current <see cref="DatabaseVersion.CopyIndex"/> of a database.</summary>
@@ -135,6 +142,8 @@ internal sealed class DatabaseBackups(
 
         // A forwarding address is not restored, so the name of a database that has moved away will be free for another tenant.
         public TokenSet Tokens => (rules.Tokens ?? TokenSet.Empty).Without([.. rules.Moves.Keys.Except(content.Names)]);
+
+        public long? UploadIndex { get; init; }
 
         public bool IsBeforeUpgrade => rules.Protocol < ProtocolVersion.RowHashes;
 

@@ -22,6 +22,12 @@ internal interface IBackupSnapshot : IDisposable
     /// <summary>The tokens at the same entry.</summary>
     TokenSet Tokens { get; }
 
+    /// <summary>
+    /// The entry before the oldest upload that is in progress, or null. No backup has staging databases, so the later load of that file
+    /// can be replayed only with the archive from there.
+    /// </summary>
+    long? UploadIndex { get; }
+
     /// <summary>Whether the cluster may have nodes of version 0.4, or return to that version.</summary>
     bool IsBeforeUpgrade { get; }
 

@@ -24,6 +24,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private bool _awaitsRestore;
     private bool _isUpgraded;
     private string? _failing;
+    private long? _uploadIndex;
     private long _copyIndex;
     private Failure? _failure;
     private Exception? _exception;
@@ -366,6 +367,50 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         }
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public async Task Database_that_fails_keeps_an_older_backup_if_its_last_one_is_unusable(bool isOlderList, bool isListDamaged)
+    {
+        (_isUpgraded, _cluster) = (isOlderList, Guid.NewGuid());
+        await BackUpOnceAsync(keptCount: 2);
+        _isUpgraded = true;
+        var last = await BackUpOnceAsync(keptCount: 2);
+        if (isListDamaged)
+        {
+            await File.WriteAllTextAsync(last, "damaged");
+        }
+        else
+        {
+            File.Delete(Path.Combine(Folder, BackupList.Read(last)!.Databases[0].Object!.Name));
+        }
+
+        _failing = "a";
+        await BackUpOnceAsync();
+        var failed = BackupList.Read(await BackUpOnceAsync())!.Databases[0];
+
+        var kept = Path.Combine(Folder, failed.Object?.Name ?? failed.Gap!.EarlierBackup!);
+        (await File.ReadAllTextAsync(kept)).Should().Contain("content of a at 7");
+        failed.Gap!.Index.Should().Be(isOlderList ? 7 : 0);
+        File.Exists(last).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Archive_keeps_the_start_of_an_upload_that_spans_the_last_good_backup_of_a_database()
+    {
+        (_isUpgraded, _cluster, _uploadIndex) = (true, Guid.NewGuid(), 3);
+        await BackUpOnceAsync();
+        await BackUpOnceAsync();
+        (_failing, _uploadIndex) = ("a", null);
+        await BackUpOnceAsync();
+        await BackUpOnceAsync();
+        _failing = null;
+        await BackUpOnceAsync();
+
+        _pruned.Should().Equal(3, 3, 3, 10);
+    }
+
     [Fact]
     public async Task Node_that_was_repaired_makes_its_next_backup_at_once()
     {
@@ -425,6 +470,16 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         return schedule;
     }
 
+    /// <summary>Lets a new schedule make one backup, and returns its path. The next one is then due.</summary>
+    private async Task<string> BackUpOnceAsync(int keptCount = 1)
+    {
+        using var schedule = await StartAsync(keptCount);
+        await Wait.UntilAsync("the next backup is planned", () => schedule.NextAt == _time.GetUtcNow() + _hour);
+        await schedule.StopAsync(default);
+        _time.Advance(_hour);
+        return Directory.GetFiles(Folder, $"distdb-*-{_index++}.*").Single();
+    }
+
     private Task<(IBackupSnapshot?, Failure?)> PinAsync(CancellationToken cancellationToken)
     {
         string[] names = ["a", "main"];
@@ -433,6 +488,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         ])
         {
             IsBeforeUpgrade = !_isUpgraded,
+            UploadIndex = _uploadIndex,
             OnWrite = name => _ = name == _failing ? throw new IOException("It is damaged.") : 0,
         };
         return _exception is null

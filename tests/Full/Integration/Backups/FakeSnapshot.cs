@@ -13,6 +13,8 @@ internal sealed class FakeSnapshot(IReadOnlyList<DatabaseVersion> databases) : I
 
     public bool IsBeforeUpgrade { get; init; }
 
+    public long? UploadIndex { get; init; }
+
     /// <summary>Called with a database's name before its backup is written.</summary>
     public Action<string>? OnWrite { get; init; }
 
