@@ -15,6 +15,9 @@ internal sealed class DatabaseState(DatabaseAnswer database)
     /// <summary>The number of files that it has applied; null if it has not been read.</summary>
     public int? AppliedCount { get; set; }
 
+    /// <summary>The position of its first record that does not match the folder, from 0; null if all match.</summary>
+    public int? MismatchPosition { get; set; }
+
     /// <summary>The name of the last of these files, or null.</summary>
     public string? Version { get; set; }
 

@@ -83,6 +83,10 @@ internal sealed class MigrationFolder
         return null;
     }
 
+    /// <summary>The number of records before the first that does not match its file.</summary>
+    public int CountMatching(IReadOnlyList<MigrationRecord> applied) =>
+        applied.Zip(Files, (record, file) => record with { Name = file.Record.Name } == file.Record).TakeWhile(matches => matches).Count();
+
     /// <summary>The path of the script that a file or subfolder stands for; null if it is no migration.</summary>
     private static string? FindScript(FileSystemInfo entry) =>
         (entry, entry.Extension.ToUpperInvariant()) switch

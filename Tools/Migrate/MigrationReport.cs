@@ -109,7 +109,7 @@ internal sealed class MigrationReport
             + (_mode == MigrationMode.Check ? ". Nothing was changed." : ".");
         if (_mode == MigrationMode.Apply && HasProblems)
         {
-            yield return !_run.KeepsGoing && _run.States.Any(state => state.IsMismatch)
+            yield return _run.IsFolderChanged || (!_run.KeepsGoing && _run.States.Any(state => state.IsMismatch))
                 ? "The run has stopped, because the folder does not match what was applied. --status lists all such databases."
                 : "Each file was applied completely or not at all. Remove the cause, and run the command again. --check finds all "
                     + "databases that would fail.";

@@ -61,6 +61,9 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
     /// <summary>All databases of the run.</summary>
     public IReadOnlyList<DatabaseState> States => _states;
 
+    /// <summary>Whether the databases show that an applied file has changed, which stops even a run that keeps going.</summary>
+    public bool IsFolderChanged { get; private set; }
+
     /// <summary>Does the work. Failures of databases are in their <see cref="States"/>.</summary>
     /// <exception cref="ToolException">No database matches.</exception>
     /// <exception cref="NodeFailure">The databases cannot be listed.</exception>
@@ -83,13 +86,19 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
         // The first databases are read before any write: an earlier run has begun with them, so they show if a file has changed since.
         // Otherwise some would get the changed file, and then no version of it would suit all. The others are read and migrated in one
         // visit, because the nodes cannot keep thousands open in between.
+        // A run that keeps going reads all first, because a later mismatch would not stop it.
         _states.AddRange(states);
         var executes = mode is MigrationMode.Apply or MigrationMode.Check;
-        await ForEachAsync("Reading", executes ? [.. states.Take(ReadAheadCount)] : states, ReadAsync, cancellation);
+        var readsAll = !executes || (mode == MigrationMode.Apply && KeepsGoing);
+        await ForEachAsync("Reading", readsAll ? states : [.. states.Take(ReadAheadCount)], ReadAsync, cancellation);
 
-        // One tenant may have changed its records. If most have the same difference, it is the file that has changed.
-        var mismatches = states.Where(state => state.IsMismatch).CountBy(state => state.Error!);
-        _isStopped |= mode == MigrationMode.Apply && mismatches.Any(same => same.Value > Math.Clamp(states.Count, 2, ReadAheadCount) / 2);
+        // A tenant may have changed its records. But if several databases contradict a file, and fewer confirm it, the folder has changed.
+        // Databases that have not applied the file say nothing about it.
+        IsFolderChanged = _states
+            .Where(state => state.MismatchPosition is not null)
+            .CountBy(state => state.MismatchPosition!.Value)
+            .Any(file => file.Value > Math.Max(1, _states.Count(state => (state.MismatchPosition ?? state.AppliedCount) > file.Key)));
+        _isStopped |= mode == MigrationMode.Apply && IsFolderChanged;
         if (executes)
         {
             await ForEachAsync(mode == MigrationMode.Check ? "Checking" : "Migrating", states, MigrateAsync, cancellation);
@@ -139,7 +148,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             var history = applied.Count == 0 ? await ForeignHistory.ReadAsync(connection, folder, cancellation) : null;
             if ((history?.Refusal ?? folder.FindMismatch(applied)) is { } mismatch)
             {
-                state.IsMismatch = true;
+                (state.IsMismatch, state.MismatchPosition) = (true, applied.Count > 0 ? folder.CountMatching(applied) : null);
                 Fail(state, mismatch);
             }
         }

@@ -126,16 +126,32 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
         (await _shops.QueryAsync("SELECT count(*) FROM t")).Should().Be("a,2 b,1");
     }
 
-    [Fact]
-    public async Task A_file_that_has_changed_for_most_databases_is_not_applied_even_with_keep_going()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    [InlineData(256)]
+    public async Task A_changed_file_is_not_applied_to_new_databases_even_with_keep_going(int newCount)
     {
         await _shops.CreateAsync("b", "c");
         _shops.Write("1_t.sql", "CREATE TABLE t (a)");
         await _shops.MigrateAsync(Success);
-        await _shops.CreateAsync("a");
+        await _shops.CreateAsync([.. Enumerable.Range(0, newCount).Select(number => $"a{number}")]);
         _shops.Write("1_t.sql", "CREATE TABLE t (b)");
 
-        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Contain("1 pending, 2 refused");
+        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Contain($"{newCount} pending, 2 refused.\nThe run has stopped");
+    }
+
+    [Fact]
+    public async Task Tenants_that_change_their_checksums_fail_alone_with_keep_going_if_as_many_confirm_the_file()
+    {
+        await _shops.CreateAsync("a", "b", "c", "d");
+        _shops.Write("1_t.sql", "CREATE TABLE t (a)");
+        await _shops.MigrateAsync(Success);
+        await _shops.CreateAsync("new");
+        await _shops.ExecuteAsync("a", "UPDATE distdb_migrations SET checksum = 'x'");
+        await _shops.ExecuteAsync("b", "UPDATE distdb_migrations SET checksum = 'x'");
+
+        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Contain("1 migrated, 2 refused, 2 up to date");
     }
 
     [Fact]
