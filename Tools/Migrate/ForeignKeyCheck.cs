@@ -9,13 +9,14 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
 {
     private const string OrphansSql = """SELECT "table", parent, count(*), max(rowid) FROM pragma_foreign_key_check GROUP BY 1, 2""";
 
-    /// <summary>The other tables whose rows change when their parent is deleted, each with the condition for a row that has one.</summary>
-    private const string ChildrenSql = """
-        SELECT m.name, group_concat(format('"%w" IS NOT NULL', f."from"), ' AND ')
-        FROM sqlite_master AS m, pragma_foreign_key_list(m.name) AS f
-        WHERE m.type = 'table' AND f."table" = ?1 COLLATE NOCASE AND m.name <> ?1 COLLATE NOCASE
-            AND f.on_delete IN ('CASCADE', 'SET NULL', 'SET DEFAULT')
-        GROUP BY m.name, f.id
+    /// <summary>Selects the foreign keys that change rows when their parent is deleted.</summary>
+    private const string OnDeleteSql = "f.on_delete IN ('CASCADE', 'SET NULL', 'SET DEFAULT')";
+
+    /// <summary>Selects those that change rows when the column <c>?2</c> of their parent changes.</summary>
+    private const string OnUpdateSql = """
+        f.on_update IN ('CASCADE', 'SET NULL', 'SET DEFAULT') AND EXISTS (
+            SELECT 1 FROM pragma_table_xinfo(?1) AS k WHERE coalesce(k.name = f."to" COLLATE NOCASE, k.pk)
+                AND (k.name = ?2 COLLATE NOCASE OR k.hidden OR (k.pk AND lower(?2) IN ('rowid', 'oid', '_rowid_'))))
         """;
 
     // The rows without a parent that the migration has found. Only counts survive a rebuild, which may change rowids.
@@ -60,19 +61,8 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     }
 
     /// <summary>Returns a table whose rows would be deleted or changed if another one were dropped with foreign keys; or null.</summary>
-    public async Task<string?> FindDependentAsync(string table, CancellationToken cancellation)
-    {
-        foreach (var child in (await connection.QueryAsync(ChildrenSql, cancellation, table)).Rows)
-        {
-            var sql = $"SELECT 1 FROM main.{SqlName.Quote(child[0].Text)} WHERE {child[1].Text} LIMIT 1";
-            if ((await connection.QueryAsync(sql, cancellation)).Rows.Count > 0)
-            {
-                return child[0].Text;
-            }
-        }
-
-        return null;
-    }
+    public Task<string?> FindDependentAsync(string table, CancellationToken cancellation) =>
+        FindChildAsync($"{OnDeleteSql} AND m.name <> ?1 COLLATE NOCASE", [table], cancellation);
 
     /// <summary>Whether an <c>INSERT</c> into a table may delete or change other rows, through a trigger or a conflict clause.</summary>
     public async Task<bool> HasSideEffectsAsync(string table, CancellationToken cancellation)
@@ -82,22 +72,65 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     }
 
     /// <summary>
-    /// Returns a table whose parent an <c>INSERT</c> may delete and create again, or null. No check afterwards could see that foreign keys
-    /// would have changed its rows.
+    /// Returns a table whose parent may lose its key to another row within a statement and its triggers, or null. No check afterwards could
+    /// see that foreign keys would have changed its rows.
     /// </summary>
-    public async Task<string?> FindReplacedAsync(MigrationStatement insert, CancellationToken cancellation)
+    public async Task<string?> FindReplacedAsync(MigrationStatement statement, CancellationToken cancellation)
     {
-        const string Sql = """
-            SELECT p.name FROM sqlite_master AS p WHERE p.type = 'table' AND (
-                (p.name = ?1 COLLATE NOCASE AND (?2 = 'True' OR p.sql LIKE '%CONFLICT%REPLACE%'))
-                OR EXISTS (SELECT 1 FROM sqlite_master AS t WHERE t.type = 'trigger' AND t.tbl_name = ?1 COLLATE NOCASE
-                    AND (t.sql LIKE '%BEGIN%DELETE%' || p.name || '%' OR t.sql LIKE '%REPLACE%' || p.name || '%')))
-            """;
-        foreach (var parent in (await connection.QueryAsync(Sql, cancellation, insert.FilledTable!, $"{insert.Replaces}")).Rows)
+        const string Sql = "SELECT 1 FROM sqlite_master WHERE name = ? COLLATE NOCASE AND type = 'table' AND sql LIKE '%CONFLICT%REPLACE%'";
+        var tables = (await ListWritesAsync(statement, cancellation)).GroupBy(write => write.Table, StringComparer.OrdinalIgnoreCase);
+        foreach (var table in tables.Where(table => table.Any(write => write.Verb != "DELETE")))
         {
-            if (await FindDependentAsync(parent[0].Text, cancellation) is { } child)
+            var deletes =
+                table.Any(write => write.Replaces || write.Verb == "DELETE")
+                || (await connection.QueryAsync(Sql, cancellation, table.Key)).Rows.Count > 0;
+            var child = deletes ? await FindChildAsync(OnDeleteSql, [table.Key], cancellation) : null;
+            foreach (var column in table.Select(write => write.Column).OfType<string>())
+            {
+                child ??= await FindChildAsync(OnUpdateSql, [table.Key, column], cancellation);
+            }
+
+            if (child is not null)
             {
                 return child;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>The writes of a statement, and of all triggers that it may fire, also through other triggers.</summary>
+    private async Task<HashSet<TableWrite>> ListWritesAsync(MigrationStatement statement, CancellationToken cancellation)
+    {
+        const string Sql = "SELECT sql FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE";
+        HashSet<TableWrite> writes = [.. TableWrite.Find(new(statement.Statement.Sql))];
+        for (Queue<TableWrite> open = new(writes); open.TryDequeue(out var write); )
+        {
+            var triggers = (await connection.QueryAsync(Sql, cancellation, write.Table)).Rows;
+            foreach (var caused in triggers.SelectMany(trigger => write.Through(trigger[0].Text)).Where(writes.Add))
+            {
+                open.Enqueue(caused);
+            }
+        }
+
+        return writes;
+    }
+
+    /// <summary>Returns a table with a row that refers to the table <c>?1</c> by a foreign key that meets a condition; or null.</summary>
+    private async Task<string?> FindChildAsync(string condition, string[] parameters, CancellationToken cancellation)
+    {
+        var childrenSql = $"""
+            SELECT m.name, group_concat(format('"%w" IS NOT NULL', f."from"), ' AND ')
+            FROM sqlite_master AS m, pragma_foreign_key_list(m.name) AS f
+            WHERE m.type = 'table' AND f."table" = ?1 COLLATE NOCASE AND {condition}
+            GROUP BY m.name, f.id
+            """;
+        foreach (var child in (await connection.QueryAsync(childrenSql, cancellation, parameters)).Rows)
+        {
+            var sql = $"SELECT 1 FROM main.{SqlName.Quote(child[0].Text)} WHERE {child[1].Text} LIMIT 1";
+            if ((await connection.QueryAsync(sql, cancellation)).Rows.Count > 0)
+            {
+                return child[0].Text;
             }
         }
 

@@ -20,9 +20,6 @@ internal sealed record MigrationStatement(BoundStatement Statement, int? Line = 
     /// <summary>The table or view of <c>INSERT INTO</c>; null for other statements.</summary>
     public string? FilledTable { get; } = Statement.ChangesRows ? FindFilled(new(Statement.Sql)) : null;
 
-    /// <summary>Whether it is <c>REPLACE</c> or <c>INSERT OR REPLACE</c>.</summary>
-    public bool Replaces => new SqlTokens(Statement.Sql) is var tokens && tokens.SkipPast("REPLACE") && tokens.IsKeyword("INTO");
-
     /// <summary>Whether it names a way to delete a row or change its key, which foreign keys would pass on to other tables.</summary>
     public bool MayCascade { get; } =
         Statement.ChangesRows && Array.Exists(["DELETE", "UPDATE", "REPLACE"], word => new SqlTokens(Statement.Sql).SkipPast(word));
@@ -72,14 +69,8 @@ internal sealed record MigrationStatement(BoundStatement Statement, int? Line = 
         }
 
         _ = tokens.TakeKeyword("IF") && tokens.TakeKeyword("EXISTS");
-        return TakeTable(ref tokens);
+        return TableWrite.TakeTable(tokens);
     }
 
-    private static string? FindFilled(SqlTokens tokens) => tokens.SkipPast("INTO") ? TakeTable(ref tokens) : null;
-
-    private static string TakeTable(ref SqlTokens tokens)
-    {
-        var name = tokens.Take().Text;
-        return tokens.TakeSymbol('.') ? tokens.Take().Text : name;
-    }
+    private static string? FindFilled(SqlTokens tokens) => tokens.SkipPast("INTO") ? TableWrite.TakeTable(tokens) : null;
 }

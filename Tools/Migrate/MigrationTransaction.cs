@@ -182,7 +182,7 @@ internal sealed class MigrationTransaction
                 await SendAsync();
                 if (
                     hasTurnedOff
-                    && statement is { AsksForForeignKeys: true, FilledTable: not null }
+                    && statement is { AsksForForeignKeys: true, Statement.ChangesRows: true }
                     && await keys.FindReplacedAsync(statement, cancellation) is { } kept
                 )
                 {

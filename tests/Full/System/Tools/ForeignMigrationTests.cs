@@ -15,6 +15,12 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
         "CREATE TABLE n(id INTEGER PRIMARY KEY, x); INSERT INTO n(id) SELECT id FROM p; DROP TABLE p; ALTER TABLE n RENAME TO p;";
 
     private const string Purge = "CREATE TABLE purge(a); CREATE TRIGGER t AFTER INSERT ON purge BEGIN DELETE FROM p; END;";
+    private const string Related = """
+        CREATE TABLE p(id INTEGER PRIMARY KEY, x); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE);
+        CREATE TABLE tree(id UNIQUE ON CONFLICT REPLACE, up REFERENCES tree(id) ON DELETE CASCADE); CREATE TABLE o(a);
+        INSERT INTO p(id) VALUES (1), (2); INSERT INTO c VALUES (1); INSERT INTO o VALUES (1); INSERT INTO tree VALUES (1, NULL), (2, 1);
+        """;
+
     private const string Off = "PRAGMA foreign_keys=OFF;";
     private const string On = "PRAGMA foreign_keys=ON;";
 
@@ -107,7 +113,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     [InlineData("SET NULL", "DROP TABLE IF EXISTS main.[P]", "Dropping \"P\" would delete or change rows of \"c\"")]
     [InlineData("CASCADE", Off + Rebuild + On + "DELETE FROM p; INSERT INTO p(x) VALUES('new');", "FOREIGN KEY constraint failed")]
     [InlineData("CASCADE", """CREATE TABLE n(id, b); INSERT INTO n("id","b") SELECT "id","b" FROM p""", "no such column: b")]
-    [InlineData("CASCADE", Off + On + Purge + "INSERT INTO purge VALUES (1); INSERT INTO p VALUES (1)", "This may replace the parents")]
+    [InlineData("CASCADE", Off + On + Purge + "INSERT INTO purge VALUES (1); INSERT INTO p VALUES (1)", "FOREIGN KEY constraint failed")]
     [InlineData("CASCADE", Off + On + "REPLACE INTO p VALUES (1)", "This may replace the parents of rows of \"c\"")]
     [InlineData("NO ACTION", Rebuild, "FOREIGN KEY constraint failed")]
     public async Task A_file_that_would_change_other_data_fails_in_the_check_and_in_the_run(string action, string file, string reason)
@@ -120,6 +126,37 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
         (await _shops.MigrateAsync(Failure)).Should().StartWith($"2.sql:1: {reason}");
 
         (await _shops.QueryAsync("SELECT * FROM p, c")).Should().Be("a,1,1");
+    }
+
+    [Theory]
+    [InlineData("UPDATE OR REPLACE main.[P] SET id = 1 WHERE id = 2")]
+    [InlineData("UPDATE tree SET id = 1 WHERE id = 2")]
+    [InlineData("UPDATE p SET x = (SELECT 1 WHERE 1), id = id - 1")]
+    [InlineData("UPDATE p SET (x, rowid) = (0, id - 1)")]
+    [InlineData("UPDATE o SET a = 2", "UPDATE OF a ON o BEGIN REPLACE INTO p(id) VALUES (1)")]
+    [InlineData("DELETE FROM o", "DELETE ON o BEGIN DELETE FROM p; INSERT INTO p(id) VALUES (1)")]
+    [InlineData("DELETE FROM p WHERE id = 1", "DELETE ON p BEGIN INSERT INTO p(id) VALUES (old.id)")]
+    [InlineData("REPLACE INTO o VALUES (1)", "INSERT ON o BEGIN INSERT INTO p(id) VALUES (1)")]
+    [InlineData("INSERT INTO o VALUES (1)", "INSERT ON o BEGIN UPDATE c SET p = p", "UPDATE ON c BEGIN REPLACE INTO p(id) VALUES (1)")]
+    [InlineData("INSERT INTO p(id) VALUES (2) ON CONFLICT DO UPDATE SET x = 1", "UPDATE ON p BEGIN REPLACE INTO p(id) VALUES (1)")]
+    public async Task A_statement_that_may_replace_a_parent_is_refused_while_keys_stay_off(string sql, params string[] triggers)
+    {
+        await CreateAsync(Related + string.Concat(triggers.Select((trigger, i) => $"CREATE TRIGGER t{i} AFTER {trigger}; END;")));
+        _shops.Write("1.sql", Off + On + sql);
+
+        (await _shops.MigrateAsync(Failure)).Should().StartWith("1.sql:1: This may replace the parents");
+    }
+
+    [Theory]
+    [InlineData("UPDATE p SET x = replace(x, id, 'b') WHERE id = 1", "UPDATE ON p BEGIN UPDATE p SET x = 1; REPLACE INTO o VALUES (1)")]
+    [InlineData("INSERT INTO p(id) VALUES (1) ON CONFLICT (id) DO UPDATE SET x = id", "INSERT ON p BEGIN UPDATE p SET x = 1")]
+    [InlineData("DELETE FROM p WHERE id = 2", "UPDATE ON p BEGIN REPLACE INTO p(id) VALUES (1)")]
+    public async Task A_statement_that_replaces_no_parent_is_applied_while_keys_stay_off(string sql, string trigger)
+    {
+        await CreateAsync($"{Related} CREATE TRIGGER t AFTER {trigger}; END;");
+        _shops.Write("1.sql", Off + On + sql);
+
+        await _shops.MigrateAsync(Success);
     }
 
     [Theory]
