@@ -29,7 +29,7 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
     private const int StalledTicksMax = 30;
 
     /// <summary>
-    /// After this many rejections, other work gets the thread. One read can have thousands of frames, and no limit counts them.
+    /// After this many rejected or cancelled calls, other work gets the thread. One read can have thousands, and no limit counts them.
     /// </summary>
     private const int RejectedAtOnceMax = 8;
 
@@ -142,6 +142,9 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
                 break;
             case FrameKind.Cancel:
                 call?.Cancel();
+
+                // A cancelled upload gives its place back at once, so the limit of requests never ends a flood of them.
+                Interlocked.Increment(ref _rejectedCount);
                 break;
             default:
                 throw frame.Unexpected();
