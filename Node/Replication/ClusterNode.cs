@@ -113,7 +113,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             Writes,
             _sqlite,
             availability,
-            replica.Holdings.MayBeAtPeer,
+            name => replica.Holdings.MayBeAtPeer(name) || replica.Divergences.IsAppliedByPeer(name),
             runtime,
             logger
         );

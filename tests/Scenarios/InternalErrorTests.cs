@@ -146,6 +146,28 @@ public sealed class InternalErrorTests
         await RequireHealedAsync(cluster, "a", 0);
     }
 
+    [ScenarioTheory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public async Task A_restore_keeps_the_idempotency_keys_if_only_the_master_has_stopped_the_database(int size)
+    {
+        await using var cluster = await StartAsync(size: size);
+        var write = () => cluster[0].WriteAsync("a", [ScenarioCluster.Sql(Increment)], false, "once", default);
+        await (size == 3 ? cluster.StopAsync(2) : Task.CompletedTask);
+        Break(cluster, 0, typeof(BatchExecutor), method: nameof(BatchExecutor.Commit));
+        CodeOf(await write()).Should().BeNull();
+        await Task.Delay(TimeSpan.FromSeconds(6), cluster.Time);
+        cluster.Machines[0].Clock.Reading = null;
+
+        CodeOf(await TryRestoreAsync(cluster, "c", "a")).Should().Be(FailureCode.Repairing);
+
+        await (size == 3 ? (Task)cluster.StartAsync(2) : cluster[1].Verifications.KeepAsync("a", Caller.Node, default));
+        await RequireHealedAsync(cluster, "a", 1);
+        await RestoreAsync(cluster, "c", "a");
+        await write();
+        await RequireHealedAsync(cluster, "a", 0);
+    }
+
     [Scenario]
     public async Task A_node_starts_although_it_cannot_open_main()
     {

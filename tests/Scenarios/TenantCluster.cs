@@ -63,14 +63,16 @@ internal static class TenantCluster
     }
 
     /// <summary>Replaces a database with a backup of another.</summary>
-    public static async Task RestoreAsync(ScenarioCluster cluster, string source, string name)
+    public static async Task RestoreAsync(ScenarioCluster cluster, string source, string name) =>
+        (await TryRestoreAsync(cluster, source, name)).Should().BeOfType<WriteResult.Done>();
+
+    public static async Task<WriteResult> TryRestoreAsync(ScenarioCluster cluster, string source, string name)
     {
         var backups = Directory.CreateDirectory(Path.Combine(cluster.Folder, "backups")).FullName;
         (await cluster[0].Backups.BackUpAsync(source, isStrong: true, backups, default)).Failure.Should().BeNull();
         var path = DatabaseFile.PathIn(backups, source);
         ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
-        var restored = await cluster[0].Loader.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
-        restored.Should().BeOfType<WriteResult.Done>();
+        return await cluster[0].Loader.LoadAsync(path, name, replaces: true, foreignKeys: true, Caller.Node, null, default);
     }
 
     public static async Task ChangeAsync(ScenarioCluster cluster, Operation operation) =>

@@ -106,6 +106,14 @@ internal sealed partial class DivergenceHandler(
         _logged = [.. undecided];
     }
 
+    /// <summary>
+    /// Whether another voter has applied the entry at which a bug has stopped a database here. That voter reports its file as doubted until
+    /// the vote is decided, although nothing is wrong with it. Thread safe.
+    /// </summary>
+    public bool IsAppliedByPeer(string name) =>
+        health.Of(name).Divergence is { IsOfBug: true } bug
+        && _questions.Any(open => open.Index == bug.Index && open.Votes.HasRecordedResult);
+
     /// <summary>The state of a database that waits for the voters. Thread safe.</summary>
     public RepairStatus Describe(string name)
     {

@@ -66,6 +66,9 @@ internal sealed class ReplayVoteTally
         }
     }
 
+    /// <summary>Whether a voter has the result that the leader recorded.</summary>
+    public bool HasRecordedResult => _witnessCounts.ContainsKey(LocalReplayResults.AsRecorded);
+
     /// <summary>Members that saw a different effect.</summary>
     public IReadOnlyList<NodeId> Opponents(ulong effect) =>
         [.. _members.Members.Select(m => m.Id).Where(m => _votes.TryGetValue(m, out var its) && its != effect)];

@@ -180,13 +180,22 @@ internal sealed class DatabaseLoader(
             }
 
             var reportsDue = runtime.Time.DeadlineAfter(_reportWaitMax);
-            while (load.Replaces && databases.Missing.Contains(load.Name) && mayBeAtPeer(load.Name) && !reportsDue.HasPassed)
+            while (load.Replaces && IsUnusable(load.Name) && mayBeAtPeer(load.Name) && !reportsDue.HasPassed)
             {
                 await Task.Delay(resendInterval, runtime.Time, beforeLoad);
             }
 
             // A master that is only catching up must not discard the keys, or repeated writes would be executed again.
-            var isLost = (databases.Missing.Contains(load.Name) && !mayBeAtPeer(load.Name)) || availability.IsStoppedByBug(load.Name);
+            var isLost = IsUnusable(load.Name) && !mayBeAtPeer(load.Name);
+            if (load.Replaces && !isLost && availability.IsStoppedByBug(load.Name))
+            {
+                // If the leader has stopped the database too, the load would wait for its lane until the time limit.
+                var detail =
+                    $"A bug has stopped the database \"{load.Name}\" on the master, but another node may have a good copy. Nothing was "
+                    + "changed. Start or remove the voters that are down, or choose that copy with distdb verify --keep; then try again.";
+                return new WriteResult.NotDone(new(FailureCode.Repairing, detail));
+            }
+
             load = load with { ByteCount = length, IsOfLost = load.Replaces && isLost };
             var result = await pending
                 .SubmitAsync(command with { Operation = load }, runtime.Time.DeadlineAfter(_loadLimit), abandoned: CancellationToken.None)
@@ -245,6 +254,9 @@ internal sealed class DatabaseLoader(
             _stagingSweep = Task.WhenAll(drops).LogFailureAsync(logger, "Dropping abandoned staging databases");
         }
     }
+
+    /// <summary>Whether this node has no file of a database from which a restore could take the idempotency keys.</summary>
+    private bool IsUnusable(string name) => databases.Missing.Contains(name) || availability.IsStoppedByBug(name);
 
     /// <summary>
     /// Moves a file into a staging database, from its end, so that it shrinks while the copies grow. Returns null when it is complete.
