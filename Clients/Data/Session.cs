@@ -41,6 +41,12 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
     /// <summary>Whether the session's transaction is lost, but may have been committed.</summary>
     public bool HasCommitInDoubt => Sql.IsLost && _transaction!.DescribeLoss().Outcome == DistDbOutcome.Unknown;
 
+    /// <summary>Whether it has a transaction that no node knows yet.</summary>
+    public bool HasUnsentTransaction => Sql.State == SessionState.InTransaction && !_transaction!.HasBegun;
+
+    /// <inheritdoc cref="ServerTransaction.RestartAsync"/>
+    public Task RestartAsync(CancellationToken cancellation) => _transaction!.RestartAsync(cancellation);
+
     /// <summary>Stores the counters of a response, if it has any.</summary>
     public void Record(SessionCounters? counters) => Counters = counters ?? Counters;
 

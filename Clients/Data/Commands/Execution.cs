@@ -10,6 +10,9 @@ namespace DistDb.Data;
 /// </summary>
 internal sealed class Execution
 {
+    /// <summary>Takes the place of a schema statement without effect, so that errors of the others keep their positions.</summary>
+    private static readonly BoundStatement _skipped = new("SELECT 1", []);
+
     private readonly DistDbConnection _connection;
     private readonly Session _session;
     private readonly IReadOnlyList<BoundStatement> _statements;
@@ -56,6 +59,10 @@ internal sealed class Execution
                 : "The command's transaction belongs to another connection."
             );
     }
+
+    /// <summary>Creates the execution of a statement whose result is known. It sends nothing.</summary>
+    public static Execution Answered(DistDbConnection connection, BoundStatement statement, StatementResult result) =>
+        new(connection, [statement], TimeSpan.Zero) { _results = [result] };
 
     /// <summary>Returns the next statement's result; null after the last one.</summary>
     /// <exception cref="DistDbException">The statement failed, or no node responded.</exception>
@@ -139,10 +146,24 @@ internal sealed class Execution
         _session.HadTemporaryTables |= Array.Exists(statements, statement => statement.CreatesTemporary);
         try
         {
-            while (results.Count < statements.Length)
+            for (var probedCount = 0; results.Count < statements.Length; )
             {
                 var rest = new ArraySegment<BoundStatement>(statements)[results.Count..];
-                results.AddRange(await RunNextAsync(rest, cancellation).ConfigureAwait(false));
+                if (results.Count >= probedCount)
+                {
+                    var stretch = StretchOf(rest);
+                    probedCount = results.Count + stretch.Count;
+                    if (await MaySkipSchemaAsync(stretch, cancellation).ConfigureAwait(false))
+                    {
+                        stretch.Select(each => each.MayChangeSchema ? _skipped : each).ToArray().CopyTo(statements, results.Count);
+                    }
+                }
+
+                var next = IsSkipped(rest[0]) ? [StatementResult.Nothing] : await RunNextAsync(rest, cancellation).ConfigureAwait(false);
+                for (var i = 0; i < next.Count; i++)
+                {
+                    results.Add(IsSkipped(rest[i]) ? StatementResult.Nothing : next[i]);
+                }
             }
         }
         catch (DistDbException e) when (statements.Length > 1)
@@ -152,6 +173,71 @@ internal sealed class Execution
         }
 
         return results;
+    }
+
+    private static bool IsSkipped(BoundStatement statement) => ReferenceEquals(statement, _skipped);
+
+    /// <summary>The statements before the next one that begins or ends a transaction or savepoint, and so may see another schema.</summary>
+    private static ArraySegment<BoundStatement> StretchOf(ArraySegment<BoundStatement> statements) =>
+        statements[
+            ..(
+                Array.FindIndex(statements.Array!, statements.Offset, each => each.Control is not null) is >= 0 and var end
+                    ? end - statements.Offset
+                    : statements.Count
+            )
+        ];
+
+    /// <summary>
+    /// Whether there are schema statements, and all are valid and have no effect. They are then reads: strong ones, or those of the open
+    /// transaction. It is all or none of them, because one with an effect can give another one an effect.
+    /// </summary>
+    private async ValueTask<bool> MaySkipSchemaAsync(ArraySegment<BoundStatement> statements, CancellationToken cancellation)
+    {
+        // The probes do not see temporary tables.
+        var changes = statements.Where(statement => statement.MayChangeSchema);
+        if (!changes.Any() || (_session.HadTemporaryTables && !_session.Sql.IsAutocommit) || changes.Any(c => SchemaProbe.Of(c) is null))
+        {
+            return false;
+        }
+
+        var isFirst = _session.HasUnsentTransaction;
+        foreach (var change in changes)
+        {
+            if (!await HasNoEffectAsync(change, SchemaProbe.Of(change)!).ConfigureAwait(false))
+            {
+                await (isFirst ? _session.RestartAsync(cancellation) : Task.CompletedTask).ConfigureAwait(false);
+                return false;
+            }
+        }
+
+        return true;
+
+        async Task<bool> HasNoEffectAsync(BoundStatement change, SchemaProbe probe)
+        {
+            try
+            {
+                var isUnchanged = (await ReadAsync(probe.Query).ConfigureAwait(false)).Rows[0][0] == SqlValue.From(probe.Unchanged);
+                if (isUnchanged && change.DescribeColumns() is { } compilation)
+                {
+                    _ = await ReadAsync(compilation).ConfigureAwait(false);
+                }
+
+                return isUnchanged;
+            }
+            catch (DistDbException e) when (e.Code is ErrorCodes.SqlError or ErrorCodes.Forbidden && !_session.Sql.IsLost)
+            {
+                // The statement itself gets this error, after the statements before it.
+                return false;
+            }
+        }
+
+        async Task<StatementResult> ReadAsync(BoundStatement query)
+        {
+            var call = NewCall(Route, CallKind.Query, [query.ForCall()], CallOptions.Strong);
+            var results = await _session.ExecuteAsync(new[] { query }, _timeout, cancellation).ConfigureAwait(false)
+                ?? (await Route.SendAsync(call, _timeout, cancellation).ConfigureAwait(false)).Results;
+            return results[0];
+        }
     }
 
     /// <summary>Executes the first statement, and those after it that can share its request.</summary>
@@ -197,7 +283,10 @@ internal sealed class Execution
         CancellationToken cancellation
     )
     {
-        if (_session.Sql.FindWholeTransaction(statements) is not { } count)
+        if (
+            _session.Sql.FindWholeTransaction(statements) is not { } count
+            || await MaySkipSchemaAsync(statements.Slice(1, count), cancellation).ConfigureAwait(false)
+        )
         {
             return null;
         }

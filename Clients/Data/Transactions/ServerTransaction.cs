@@ -34,6 +34,9 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private DistDbException? _loss;
     private KeepAlive? _keepAlive;
 
+    /// <summary>Whether a node has it.</summary>
+    public bool HasBegun => _place is not null;
+
     /// <summary>Whether it has ended on its node without a commit, or the outcome of its commit is unknown.</summary>
     public bool IsLost => _loss is not null;
 
@@ -111,6 +114,16 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
 
     /// <summary>Rolls it back, unless it is lost.</summary>
     public Task RollbackAsync(CancellationToken cancellation) => _loss is null ? SendRollbackAsync(cancellation) : Task.CompletedTask;
+
+    /// <summary>
+    /// Forgets its only statements, which were the provider's own reads. The application's first statement must still decide how it begins:
+    /// a schema change begins it at the master, and a write waits for the lock instead of failing because those reads are outdated.
+    /// </summary>
+    public async Task RestartAsync(CancellationToken cancellation)
+    {
+        await SendRollbackAsync(cancellation).ConfigureAwait(false);
+        _place = null;
+    }
 
     /// <summary>The error for a later statement of a transaction that <see cref="IsLost"/>.</summary>
     public DistDbException DescribeLoss() =>

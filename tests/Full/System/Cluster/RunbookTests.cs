@@ -125,6 +125,10 @@ public sealed partial class RunbookTests : IAsyncDisposable
             case "The master is down":
                 _cluster.Master.Kill();
                 break;
+            case "An application waits at its start":
+                await WriteAsync("CREATE TABLE IF NOT EXISTS __EFMigrationsLock (Id INTEGER PRIMARY KEY, Timestamp TEXT)");
+                await WriteAsync("REPLACE INTO __EFMigrationsLock VALUES (1, datetime())");
+                break;
             case "Writes are blocked":
                 await BlockAsync();
                 break;
