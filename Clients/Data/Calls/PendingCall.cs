@@ -10,6 +10,9 @@ namespace DistDb.Data.Calls;
 /// <param name="options">Whether <see cref="Deliver"/> may continue the caller on its own thread.</param>
 internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
 {
+    /// <summary>A fraction of the shortest timeout, which is a second.</summary>
+    private const int ProgressIntervalMs = 200;
+
     private readonly TaskCompletionSource<Answer> _answer = new(options);
 
     // The answer or the failure that has arrived first.
@@ -23,6 +26,7 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
     private MessageBuffer? _batch;
     private int _unreadBytes;
     private int _consumedBytes;
+    private long _reportedAtMs;
 
     /// <summary>Waits for the answer. If more rows follow, its result owns this call.</summary>
     /// <exception cref="NodeFailure">The node did not respond, or responded with an error.</exception>
@@ -65,6 +69,19 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
         }
 
         return row is not null;
+    }
+
+    /// <summary>
+    /// Shows the node that the caller still takes rows, with a credit of one byte in advance. A caller that works a while on each row can
+    /// need minutes to earn a regular credit, and the node would take it for one that has forgotten its query.
+    /// </summary>
+    public void ReportProgress()
+    {
+        if (Environment.TickCount64 is var now && now - _reportedAtMs >= ProgressIntervalMs)
+        {
+            (_reportedAtMs, _consumedBytes) = (now, _consumedBytes - 1);
+            Grant(1);
+        }
     }
 
     /// <summary>Waits for the next row; null at the end.</summary>

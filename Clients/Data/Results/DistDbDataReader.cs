@@ -402,6 +402,7 @@ public sealed class DistDbDataReader : DbDataReader
             return new(false);
         }
 
+        result.Rest?.ReportProgress();
         if (_position < result.Rows.Count)
         {
             _row = result.Rows[_position++];

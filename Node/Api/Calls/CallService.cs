@@ -179,7 +179,7 @@ internal sealed partial class CallService(
                 {
                     running.Check();
                     await output.SendAsync(rows.Written, isLast: false, rest.Stopped);
-                    await running.SpendAsync(rows.BytesWritten, rest.Stopped);
+                    await running.SpendAsync(rows.BytesWritten, rest);
                     rows.Clear();
                     batch = await rest.NextAsync(rows);
                 }

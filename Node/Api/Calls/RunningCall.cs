@@ -2,6 +2,7 @@ using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Calls;
@@ -90,8 +91,8 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
     }
 
     /// <summary>Counts sent bytes of rows, and waits until the client has room for more.</summary>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async ValueTask SpendAsync(int bytes, CancellationToken cancellation)
+    /// <exception cref="OperationCanceledException">The rows were stopped.</exception>
+    public async ValueTask SpendAsync(int bytes, QueryRows rows)
     {
         Interlocked.Add(ref _creditBytes, -bytes);
         while (Volatile.Read(ref _creditBytes) <= 0)
@@ -100,7 +101,7 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
             _ = Interlocked.Exchange(ref _granted, granted);
             if (Volatile.Read(ref _creditBytes) <= 0)
             {
-                await granted.Task.WaitAsync(cancellation);
+                await rows.WaitForClientAsync(granted.Task);
             }
         }
     }

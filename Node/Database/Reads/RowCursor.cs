@@ -30,6 +30,10 @@ internal sealed class RowCursor : IDisposable
     private CancellationToken _outdated;
     private Func<Failure>? _closingFailure;
     private Action? _giveBack;
+    private TimeSpan _limit;
+
+    // The timestamp from which the limit counts. Each wait for the client moves it forward.
+    private long _countedFrom;
 
     internal RowCursor(DatabaseReader reader, PreparedStatement statement, RowCollector rows)
     {
@@ -62,6 +66,21 @@ internal sealed class RowCursor : IDisposable
         {
             return null;
         }
+    }
+
+    /// <summary>
+    /// Waits for a sign that the client reads on. Each such wait may take the whole time limit, and does not count for the query. So a slow
+    /// reader gets all its rows, but an endless query and a forgotten one still end.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">The cursor was stopped.</exception>
+    public async Task WaitForClientAsync(Task progress)
+    {
+        var (time, pausedAt) = (_runtime!.Time, _runtime.Time.GetTimestamp());
+        var left = _limit - time.GetElapsedTime(_countedFrom, pausedAt);
+        _timeout!.CancelAfter(_limit);
+        await progress.WaitAsync(Stopped);
+        _countedFrom += time.GetTimestamp() - pausedAt;
+        _timeout.CancelAfter(_limit == Timeout.InfiniteTimeSpan ? _limit : TimeSpan.FromTicks(Math.Max(0, left.Ticks)));
     }
 
     /// <summary>Reads the next rows on the calling thread.</summary>
@@ -116,7 +135,7 @@ internal sealed class RowCursor : IDisposable
         _closing = closing;
         _closingFailure = closingFailure;
         _runtime = runtime;
-        _timeout = new(left, runtime.Time);
+        (_timeout, _limit, _countedFrom) = (new(left, runtime.Time), left, runtime.Time.GetTimestamp());
         _stop = CancellationTokenSource.CreateLinkedTokenSource(client, closing, outdated, _timeout.Token);
         _reader.SetLimit(Timeout.InfiniteTimeSpan, _stop.Token);
         _giveBack = giveBack;

@@ -43,6 +43,9 @@ internal sealed class QueryRows : IDisposable
     /// <inheritdoc cref="RowCursor.Stopped"/>
     public CancellationToken Stopped => _rows.Stopped;
 
+    /// <inheritdoc cref="RowCursor.WaitForClientAsync"/>
+    public Task WaitForClientAsync(Task progress) => _rows.WaitForClientAsync(progress);
+
     /// <summary>Reads the next batch as soon as a reader's thread is free.</summary>
     /// <inheritdoc cref="RowCursor.Next" path="/param"/>
     /// <exception cref="OperationCanceledException">The client has disconnected.</exception>
