@@ -62,7 +62,7 @@ internal sealed class BackupEndpoints(
             .MapGet("/backup/{database}", (string database, HttpContext context, BackupEndpoints endpoints) =>
                 endpoints.GetAsync(database, context)
             )
-            .Needs(TokenRole.Admin, IsLocal)
+            .Needs(TokenRole.Write, IsLocal)
             .IsAudited();
         routes
             .MapPost("/restore/{database}", (string database, HttpContext context, BackupEndpoints endpoints) =>
@@ -84,12 +84,15 @@ internal sealed class BackupEndpoints(
     private Task<IResult> GetAsync(string database, HttpContext context) => TransferAsync(context, async folder =>
         {
             var (name, isStrong) = (ReadName(database), IsStrong(context.Request));
+            ClientAccess.Of(context).Require(name);
             var (made, failure) = await backupMaker.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted);
             if (failure is not null || made.Count == 0)
             {
                 return Problem.ToResult(failure ?? DatabaseSet.NoSuchDatabase(name.Value));
             }
 
+            // Again, because the name may have been given to another tenant before the snapshot.
+            ClientAccess.Of(context).Require(name);
             var path = DatabaseFile.PathIn(folder, name.Value);
             Describe(context.Response, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
             await SendAsync(context, path);
@@ -397,7 +400,8 @@ internal sealed class BackupEndpoints(
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
     public async Task<IResult> TransferAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
-        using var slot = gates.Transfers.Enter(context);
+        // All applications have one share together, so that their downloads leave a place for the operator.
+        using var slot = gates.Transfers.Enter(ClientAccess.Of(context).Share is null ? null : "applications");
         var folder = Path.Combine(transferFolder.Path, Guid.NewGuid().ToString("n"));
         try
         {

@@ -27,7 +27,11 @@ internal sealed class Gates(int requestsMax)
 
     /// <summary>Backups and restores. Each needs disk space and time.</summary>
     public Gate Transfers { get; } =
-        new(2, "This node is already running two backups or restores. Nothing was done; try again later, or back up from another node.");
+        new(
+            2,
+            "This node is already running two backups or restores, or one for a token without the role admin. "
+                + "Nothing was done; try again later, or back up from another node."
+        );
 
     /// <summary>Clients that follow changes. Each has a connection, and needs memory while it receives changes.</summary>
     public Gate Subscribers { get; } =

@@ -60,7 +60,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("PUT /saved-queries", TokenRole.Write, "/saved-queries", """{"name":"","query":"SELECT 1"}"""),
         ("DELETE /saved-queries", TokenRole.Write, "/saved-queries?name=none", null),
         ("GET /backup", TokenRole.Admin, "/backup", null),
-        ("GET /backup/{database}", TokenRole.Admin, "/backup/main", null),
+        ("GET /backup/{database}", TokenRole.Write, "/backup/main", null),
         ("POST /restore/{database}", TokenRole.Admin, "/restore/-no-name", "no file"),
         ("GET /moves/{database}", TokenRole.Admin, "/moves/shop", null),
         ("POST /moves/{database}", TokenRole.Admin, "/moves/shop", """{"step":"-"}"""),
