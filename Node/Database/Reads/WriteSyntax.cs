@@ -1,6 +1,5 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Reads;
 
@@ -15,7 +14,7 @@ internal static class WriteSyntax
         && new StatementShape(sql) switch
         {
             { Pragma: { } pragma } => pragma.Argument is not null
-                && PragmaRules.UseOf(pragma.Name) is PragmaUse.Stored or PragmaUse.Transaction,
+                && KnownPragmas.UseOf(pragma.Name) is PragmaUse.Stored or PragmaUse.Transaction,
             var shape => shape.ChangesRows || shape.MayChangeSchema || shape.FirstWord is "VACUUM",
         };
 

@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 
@@ -314,7 +315,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             AuthorizerAction.AlterTable => Is(first, "temp"u8),
             AuthorizerAction.Analyze or AuthorizerAction.CreateVirtualTable => Is(schema, "temp"u8),
             AuthorizerAction.CreateTable or AuthorizerAction.CreateTempTable => Is(schema, "temp"u8) && StartsWith(first, "sqlite_stat"u8),
-            AuthorizerAction.Pragma => Is(schema, "temp"u8) && PragmaRules.UseOf(Text(first)) == PragmaUse.Stored,
+            AuthorizerAction.Pragma => Is(schema, "temp"u8) && KnownPragmas.UseOf(Text(first)) == PragmaUse.Stored,
             _ => false,
         };
 
@@ -384,7 +385,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         var name = Text(pragma);
-        var use = PragmaRules.UseOf(name);
+        var use = KnownPragmas.UseOf(name);
 
         // During execution, this comes only from ALTER TABLE, which checks the rows for a new constraint.
         var isConstraintCheck = !_preparing && _context.IsAlterTable && Is(pragma, "quick_check"u8);
@@ -402,12 +403,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         if (use == PragmaUse.None || (isSetting && hasArgument && !_context.MaySetPragma))
         {
             return Refuse(
-                $"PRAGMA {name} is not available{(use == PragmaUse.None ? "" : " with a value")}. Available: {PragmaRules.List}."
+                $"PRAGMA {name} is not available{(use == PragmaUse.None ? "" : " with a value")}. Available: {KnownPragmas.List}."
             );
         }
 
         // This comes from a view on pragma_database_list, and would return the file's path.
-        if (name == PragmaRules.DatabaseList)
+        if (name == KnownPragmas.DatabaseList)
         {
             return Ignore;
         }

@@ -1,144 +1,17 @@
-using System.Collections.Frozen;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using static DistDb.Data.Core.KnownPragmas;
 
 namespace DistDb.Node.Database.Statements;
 
-/// <summary>What a client can do with a <c>PRAGMA</c>.</summary>
-internal enum PragmaUse
-{
-    /// <summary>Nothing.</summary>
-    None,
-
-    /// <summary>Read the value in effect. Setting that same value is accepted; any other is rejected.</summary>
-    Read,
-
-    /// <summary>Like <see cref="Read"/>, but any value is accepted without effect, because it would only change speed or storage.</summary>
-    Tune,
-
-    /// <summary>Like <see cref="Read"/>, but setting another value returns the one in effect, as in SQLite.</summary>
-    Report,
-
-    /// <summary>Describe this process or file. The argument selects what.</summary>
-    Describe,
-
-    /// <summary>Describe the content, which is the same on every replica. The argument selects what. Also allowed in writes.</summary>
-    DescribeContent,
-
-    /// <summary>Request maintenance, which nodes do automatically. Returns what SQLite returns if there is nothing to do.</summary>
-    Maintain,
-
-    /// <summary>Read or set a value that is stored in the database file and replicated.</summary>
-    Stored,
-
-    /// <summary>Read a setting, or change it for the rest of a transaction.</summary>
-    Transaction,
-}
-
-/// <summary>Which <c>PRAGMA</c> statements clients may use, and how.</summary>
+/// <summary>Executes clients' <c>PRAGMA</c> statements as their <see cref="PragmaUse"/> demands.</summary>
 internal static class PragmaRules
 {
-    public const string DatabaseList = "database_list";
-    public const string DataVersion = "data_version";
-
-    public const string TableList = "table_list";
-    private const string Encoding = "encoding";
-    private const string BusyTimeout = "busy_timeout";
-    private const string WalCheckpoint = "wal_checkpoint";
-
     /// <summary>Returns no columns and changes nothing, because the encoding of an existing database is fixed.</summary>
     private const string NoEffect = $"PRAGMA {Encoding} = 'UTF-8'";
 
-    /// <summary>Boolean settings that change the results of statements.</summary>
-    private static readonly string[] _switches =
-    [
-        "case_sensitive_like",
-        "count_changes",
-        "empty_result_callbacks",
-        "full_column_names",
-        "ignore_check_constraints",
-        "recursive_triggers",
-        "reverse_unordered_selects",
-        "short_column_names",
-        "trusted_schema",
-        "writable_schema",
-    ];
-
-    /// <summary>Lists, counters and limits.</summary>
-    private static readonly string[] _facts =
-    [
-        "collation_list",
-        "compile_options",
-        DataVersion,
-        DatabaseList,
-        "freelist_count",
-        "function_list",
-        "hard_heap_limit",
-        "max_page_count",
-        "module_list",
-        "page_count",
-        "pragma_list",
-        "schema_version",
-    ];
-
     /// <summary>The settings for which SQLite returns a row even if they are set.</summary>
     private static readonly string[] _answering = ["hard_heap_limit", "max_page_count", "secure_delete", "soft_heap_limit", "threads"];
-
-    private static readonly FrozenDictionary<string, PragmaUse> _uses = new Dictionary<PragmaUse, string[]>
-    {
-        [PragmaUse.Read] = [.. _switches, .. _facts, Encoding],
-        [PragmaUse.Tune] =
-        [
-            "auto_vacuum",
-            "automatic_index",
-            "cache_spill",
-            "cell_size_check",
-            "checkpoint_fullfsync",
-            "default_cache_size",
-            "fullfsync",
-            "page_size",
-            // It applies only to a shared cache.
-            "read_uncommitted",
-            "secure_delete",
-            "soft_heap_limit",
-            // Acknowledged writes are on the disks of a majority, which is more durable than any value of this setting.
-            "synchronous",
-            "threads",
-        ],
-        [PragmaUse.Report] =
-        [
-            "analysis_limit",
-            BusyTimeout,
-            "cache_size",
-            "journal_mode",
-            "journal_size_limit",
-            "locking_mode",
-            "mmap_size",
-            "temp_store",
-            "wal_autocheckpoint",
-        ],
-        [PragmaUse.Describe] = ["integrity_check", "quick_check", Pragma.ResultInfo, TableList],
-        [PragmaUse.DescribeContent] =
-        [
-            "foreign_key_check",
-            "foreign_key_list",
-            "index_info",
-            "index_list",
-            "index_xinfo",
-            "table_info",
-            "table_xinfo",
-        ],
-        [PragmaUse.Maintain] = ["incremental_vacuum", "optimize", "shrink_memory", WalCheckpoint],
-        [PragmaUse.Stored] = ["application_id", "user_version"],
-        [PragmaUse.Transaction] = [Pragma.DeferForeignKeys, Pragma.ForeignKeys, Pragma.LegacyAlterTable],
-    }
-        .SelectMany(u => u.Value, (use, name) => KeyValuePair.Create(name, use.Key))
-        .ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
-
-    /// <summary>The names of all allowed PRAGMAs, for error messages.</summary>
-    public static string List { get; } = string.Join(", ", _uses.Keys.Order(StringComparer.Ordinal));
-
-    public static PragmaUse UseOf(string name) => _uses.GetValueOrDefault(name);
 
     /// <summary>The error if a setting for a transaction is changed outside of one.</summary>
     public static Failure SettingOutsideTransaction(Pragma pragma) =>
@@ -191,7 +64,7 @@ internal static class PragmaRules
                 // SQLite counts for each connection, and a client gets another one for each statement. The last entry is the same on all.
                 sql = $"SELECT {ReadValue(connection, "SELECT applied_index FROM _distdb_state")} AS {DataVersion}";
                 return null;
-            case PragmaUse.Read when pragma.Name == DatabaseList:
+            case PragmaUse.Read when pragma.Name == KnownPragmas.DatabaseList:
                 sql = SchemaListing.Databases;
                 return null;
             case PragmaUse.Describe when pragma is { Name: TableList, Argument: null }:
@@ -249,7 +122,7 @@ internal static class PragmaRules
     /// <summary>Whether a requested value is in effect, in any of SQLite's spellings.</summary>
     private static bool IsInEffect(Pragma pragma, string value) =>
         pragma.Name == Encoding ? pragma.Argument!.ToUpperInvariant() is "UTF8" or "UTF-8"
-        : _facts.Contains(pragma.Name) ? pragma.Argument == value
+        : IsFact(pragma.Name) ? pragma.Argument == value
         : value == "1" ? pragma.IsOn
         : pragma.Argument!.ToUpperInvariant() is "OFF" or "FALSE" or "NO" or "NONE" or "DEFAULT" or "RESET"
             || pragma.Argument.All(digit => digit == '0');

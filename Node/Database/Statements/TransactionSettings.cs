@@ -22,7 +22,7 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
 
     /// <summary>Whether a statement changes one of these settings.</summary>
     public static bool IsChange(Pragma? pragma) =>
-        pragma is { Argument: not null } && PragmaRules.UseOf(pragma.Name) == PragmaUse.Transaction;
+        pragma is { Argument: not null } && KnownPragmas.UseOf(pragma.Name) == PragmaUse.Transaction;
 
     /// <summary>Finds a changed setting that no later statement of the transaction can be affected by.</summary>
     public static (int Position, Pragma Change)? FindUnused(IReadOnlyList<Statement> statements)

@@ -74,7 +74,7 @@ internal sealed class InteractiveStatementExecutor(
                 return statements.ChangeSetting(pragma, statement.Sql);
             }
 
-            if (pragma.Argument is null || PragmaRules.UseOf(pragma.Name) != PragmaUse.Stored)
+            if (pragma.Argument is null || KnownPragmas.UseOf(pragma.Name) != PragmaUse.Stored)
             {
                 kind = InteractiveStatementKind.Read;
                 return Describe(statement, rights, out result);

@@ -315,7 +315,7 @@ internal sealed class StatementExecutor(
     public Failure? ReadUnlogged(Statement statement, out StatementResult? result)
     {
         result = null;
-        if (statement.Sql.Contains(PragmaRules.TableList, StringComparison.OrdinalIgnoreCase))
+        if (statement.Sql.Contains(KnownPragmas.TableList, StringComparison.OrdinalIgnoreCase))
         {
             // Its result can depend on which views this connection has used (findings/sqlite-table-list-stops-at-broken-view.sh). The
             // commit would take that for a conflict.
