@@ -11,7 +11,8 @@ namespace DistDb.Sqlite;
 /// of the connection guards it.
 /// </summary>
 /// <param name="query">Executes a query on the connection, and returns its rows.</param>
-internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
+/// <param name="queryOnce">The same for a query whose rows never change.</param>
+internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<string, List<SqlValue[]>> queryOnce)
 {
     private const string Regexp = "regexp";
 
@@ -70,7 +71,8 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query)
         else
         {
             _ofNodes ??= new(
-                query("SELECT name FROM pragma_function_list UNION SELECT name FROM pragma_collation_list").Select(row => row[0].Text),
+                queryOnce("SELECT name AS distdb_name FROM pragma_function_list UNION SELECT name FROM pragma_collation_list")
+                    .Select(row => row[0].Text),
                 StringComparer.OrdinalIgnoreCase
             );
             _own.Add(definition);

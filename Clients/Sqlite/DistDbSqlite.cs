@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Sqlite.Files;
 using SQLitePCL;
 
 namespace DistDb.Sqlite;
@@ -7,13 +8,17 @@ namespace DistDb.Sqlite;
 /// Makes SQLite file names mean DistDb databases, for all code in this process that uses SQLitePCLRaw: Microsoft.Data.Sqlite, EF Core's
 /// <c>UseSqlite</c>, sqlite-net, and the packages on top of them. Call it before the application opens these files, because connections
 /// that are open or pooled stay with the file. If several calls match a file, the last one counts. Thread safe.
+/// <para>
+/// The first connection imports an existing file into an empty database, renames the file to <c>app.db.before-distdb</c>, and leaves a
+/// short text in its place. It fails if the database already has other content.
+/// </para>
 /// </summary>
 public static class DistDbSqlite
 {
     private static readonly Lazy<RoutingProvider> _provider = new(Install);
 
     /// <summary>Makes a file name mean a database of a cluster. Nothing is sent until the application opens it.</summary>
-    /// <param name="file">A name such as <c>app.db</c>, which matches in every folder; or a path, which matches only that file.</param>
+    /// <param name="file">A path; or a name such as <c>app.db</c>, which means the first file with that name that is opened.</param>
     /// <param name="connectionString">
     /// For example <c>Servers=http://a:8080,http://b:8080;Database=shop</c>. Reads are strong, unless it has <c>Consistency=Local</c> or
     /// <c>Offline=true</c>.
@@ -23,7 +28,7 @@ public static class DistDbSqlite
     public static void Replicate(string file, string connectionString) => Replicate(file, new DistDbDataSource(connectionString));
 
     /// <summary>Makes a file name mean the database of a data source, such as that of a node in this process.</summary>
-    /// <param name="file">A name such as <c>app.db</c>, which matches in every folder; or a path, which matches only that file.</param>
+    /// <param name="file">A path; or a name such as <c>app.db</c>, which means the first file with that name that is opened.</param>
     /// <param name="database">Creates the connections. Reads are strong, unless its connection string says otherwise.</param>
     /// <exception cref="ArgumentException">The file name is empty.</exception>
     /// <exception cref="InvalidOperationException">The application uses another native library than e_sqlite3.</exception>
@@ -31,9 +36,7 @@ public static class DistDbSqlite
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(file);
         ArgumentNullException.ThrowIfNull(database);
-        var fullPath = Path.GetFileName(file) == file ? null : Path.GetFullPath(file);
-        var comparer = OperatingSystem.IsWindows() || OperatingSystem.IsMacOS() ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
-        Replicate(path => comparer.Equals(fullPath ?? file, fullPath is null ? Path.GetFileName(path) : path) ? database : null);
+        Add(FileRoute.Of(file, database));
     }
 
     /// <summary>Decides for each file when it is opened, for example to give each tenant's file its own database.</summary>
@@ -42,8 +45,11 @@ public static class DistDbSqlite
     public static void Replicate(Func<string, DistDbDataSource?> databaseOf)
     {
         ArgumentNullException.ThrowIfNull(databaseOf);
-        _provider.Value.AddRoute(databaseOf);
+        Add(new FileRoute.ByFunction(databaseOf));
     }
+
+    /// <inheritdoc cref="RoutingProvider.AddRoute"/>
+    internal static void Add(FileRoute route) => _provider.Value.AddRoute(route);
 
     private static RoutingProvider Install()
     {

@@ -1,5 +1,6 @@
 using System.Web;
 using DistDb.Data.Core;
+using DistDb.Sqlite.Files;
 using static SQLitePCL.raw;
 
 namespace DistDb.Sqlite;
@@ -11,13 +12,36 @@ namespace DistDb.Sqlite;
 internal sealed record OpenRequest(string FullPath, bool IsReadOnly, bool Creates)
 {
     /// <summary>
-    /// Ends the path that a connection reports. With the plain path, EF's <c>EnsureDeleted</c> would delete the application's old file, or
-    /// nothing, and report success. With this one it fails, and a connection to it still reaches the database.
+    /// Ends the path that a connection reports. With the plain path, EF's <c>EnsureDeleted</c> would delete only the marker,
+    /// and report success. With this one it fails, and a connection to it still reaches the database.
     /// </summary>
     private static readonly string _suffix = $"{Path.DirectorySeparatorChar}(a DistDb database, not a file)";
 
     /// <summary>The result of <c>sqlite3_db_filename</c>.</summary>
     public string ReportedPath => FullPath + _suffix;
+
+    /// <summary>The path without symbolic links, which SQLite follows too.</summary>
+    public string RealPath => field ??= ResolveLinks(FullPath);
+
+    /// <summary>Replaces the symbolic links in a full path. The file need not exist.</summary>
+    /// <param name="path">The path.</param>
+    /// <param name="linksLeft">Ends a cycle of links, after as many as Linux follows.</param>
+    public static string ResolveLinks(string path, int linksLeft = 40)
+    {
+        var (resolved, rest) = (Path.GetPathRoot(path)!, path[Path.GetPathRoot(path)!.Length..].Split(Path.DirectorySeparatorChar));
+        for (var i = 0; i < rest.Length; i++)
+        {
+            var next = Path.Join(resolved, rest[i]);
+            if (linksLeft > 0 && new FileInfo(next).LinkTarget is { } target)
+            {
+                return ResolveLinks(Path.GetFullPath(Path.Combine([resolved, target, .. rest[(i + 1)..]])), linksLeft - 1);
+            }
+
+            resolved = next;
+        }
+
+        return resolved;
+    }
 
     /// <summary>Parses the arguments. Returns null for what is never replicated: memory, immutable files, and a node's own files.</summary>
     public static OpenRequest? Parse(string? name, int flags, string? vfs)
@@ -36,7 +60,7 @@ internal sealed record OpenRequest(string FullPath, bool IsReadOnly, bool Create
 
         if (
             name is null or "" or ":memory:"
-            || (flags & SQLITE_OPEN_MEMORY) != 0
+            || (flags & (SQLITE_OPEN_MEMORY | LocalDatabase.Unrouted)) != 0
             || mode == "memory"
             || vfs == "memdb"
             || vfs?.StartsWith(NodeFiles.VfsPrefix, StringComparison.Ordinal) == true

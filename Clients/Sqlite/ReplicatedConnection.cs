@@ -2,6 +2,7 @@ using System.Data;
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Sqlite.Files;
 using static SQLitePCL.raw;
 
 namespace DistDb.Sqlite;
@@ -17,7 +18,10 @@ internal sealed class ReplicatedConnection
     private const int DescriptionsMax = 1000;
 
     private readonly object _lock = new();
+    private readonly DistDbDataSource _database;
     private readonly DistDbConnection _connection;
+    private readonly FileBinding _file;
+    private readonly LocalSettings _settings = new();
     private readonly Callbacks _callbacks;
 
     // Like SQLite's copy of the schema, these can be outdated until a statement is executed.
@@ -28,22 +32,18 @@ internal sealed class ReplicatedConnection
     private readonly List<ReplicatedBlob> _unsent = [];
     private bool _hasChangedSchema;
     private long _writeCountAtBegin;
+    private long _totalChangesAtBegin;
 
     // Whether the application's last statement that has succeeded is a BEGIN.
     private bool _hasJustBegun;
     private CancellationTokenSource _interruption = new();
     private volatile Tuple<int, string>? _error;
 
-    /// <summary>Creates a closed connection.</summary>
-    public ReplicatedConnection(OpenRequest request, DistDbDataSource database)
+    private ReplicatedConnection(OpenRequest request, DistDbDataSource database, FileBinding file)
     {
-        (Request, _connection, _callbacks) = (request, database.CreateConnection(), new(sql => Query(sql)));
-        var settings = new DistDbConnectionStringBuilder(database.ConnectionString);
-        if (!settings.Offline && !settings.ShouldSerialize(nameof(settings.Consistency)))
-        {
-            // Instances of an application expect to see each other's commits, as with one file.
-            _connection.Consistency = DistDbConsistency.Strong;
-        }
+        (Request, _database, _file, _connection) = (request, database, file, database.CreateConnection());
+        _callbacks = new(sql => Query(sql), sql => file.Answers.Get(sql, () => Fetch(new(sql, []))).Rows);
+        _connection.Consistency = ConsistencyOf(database.ConnectionString);
 
         // Otherwise a row could get another id at the commit than sqlite3_last_insert_rowid has reported.
         _connection.Session.LocksAtFirstWrite = true;
@@ -128,20 +128,42 @@ internal sealed class ReplicatedConnection
         return Shown(code);
     }
 
-    /// <summary>Connects, and creates the database if it is missing and the request allows that.</summary>
-    public int Open() =>
-        Call(() =>
+    /// <summary>Opens a connection. Its <see cref="Code"/> says whether that has succeeded.</summary>
+    public static ReplicatedConnection Open(OpenRequest request, DistDbDataSource database, FileBinding file)
+    {
+        var opened = new ReplicatedConnection(request, database, file);
+        _ = opened.Call(() =>
         {
-            ThreadPoolGrowth.Wait(_connection.OpenAsync());
-            try
-            {
-                Query("SELECT 1");
-            }
-            catch (DistDbException e) when (e.Code == ErrorCodes.NoSuchDatabase)
-            {
-                CreateDatabase(e);
-            }
+            file.Open(database, request.Creates);
+            ThreadPoolGrowth.Wait(opened._connection.OpenAsync());
         });
+        return opened;
+    }
+
+    /// <summary>Strong unless the string says otherwise: instances expect to see each other's commits, as with one file.</summary>
+    public static DistDbConsistency ConsistencyOf(string connectionString) =>
+        new DistDbConnectionStringBuilder(connectionString) is var settings
+        && (settings.Offline || settings.ShouldSerialize(nameof(settings.Consistency)))
+            ? settings.Consistency
+            : DistDbConsistency.Strong;
+
+    /// <inheritdoc cref="LocalSettings.Configure"/>
+    public bool? Configure(int option, int value)
+    {
+        lock (_lock)
+        {
+            return _settings.Configure(option, value);
+        }
+    }
+
+    /// <inheritdoc cref="LocalCopy.Download"/>
+    public LocalCopy Download()
+    {
+        _file.RequireIntact();
+        return IsAutocommit
+            ? LocalCopy.Download(_database)
+            : throw ResultCodes.Unsupported("A copy would not have what the open transaction sees. No copy was made; commit first.");
+    }
 
     /// <summary>Rolls back its transaction, and ends its handle. Its statements fail from now on.</summary>
     public void Close()
@@ -159,7 +181,7 @@ internal sealed class ReplicatedConnection
     /// <summary>Changes the application's callbacks, and returns the result code.</summary>
     public int Register(Action<Callbacks> change) => Call(() => change(_callbacks));
 
-    /// <summary>Prepares a statement. A query is checked by a node, because sqlite-net ignores the errors of its steps.</summary>
+    /// <summary>Prepares a statement. A new query is checked by a node, because sqlite-net ignores the errors of its steps.</summary>
     /// <param name="sql">One statement without its semicolon.</param>
     /// <param name="text">The statement as the application has written it.</param>
     /// <param name="statement">The statement; null after an error.</param>
@@ -170,10 +192,11 @@ internal sealed class ReplicatedConnection
         var code = Call(() =>
         {
             var shape = new BoundStatement(sql, []);
+            shape = !shape.MayChangeSchema && _settings.HasStrictNames(shape) ? new(QuotedNames.MakeStrict(sql), []) : shape;
             if (shape is { IsRead: true, Pragma: null })
             {
                 _callbacks.Check(shape);
-                _ = Describe(shape);
+                _ = _hasChangedSchema || !_file.Answers.Contains(shape.Sql) ? Describe(shape) : null;
             }
 
             prepared = new(this, shape, text);
@@ -202,8 +225,18 @@ internal sealed class ReplicatedConnection
         lock (_lock)
         {
             RequireAllowed(statement);
+            if (Answer(statement) is { } answer)
+            {
+                var answered = Execution.Answered(_connection, statement, answer);
+                return ThreadPoolGrowth.Wait(DistDbDataReader.OpenAsync(answered, _connection, CommandBehavior.Default, new()));
+            }
+
             var (verb, wasAutocommit) = (statement.Control?.Verb, IsAutocommit);
-            _writeCountAtBegin = wasAutocommit ? WriteCount : _writeCountAtBegin;
+            if (wasAutocommit)
+            {
+                (_writeCountAtBegin, _totalChangesAtBegin) = (WriteCount, TotalChanges);
+            }
+
             WriteCount += verb is TransactionVerb.Rollback or TransactionVerb.RollbackTo || (verb is null && !statement.IsRead) ? 1 : 0;
             try
             {
@@ -223,6 +256,10 @@ internal sealed class ReplicatedConnection
                 {
                     RolledBack();
                 }
+                else if (IsAutocommit && WriteCount > _writeCountAtBegin)
+                {
+                    _file.Committed(hasChangedRows: TotalChanges > _totalChangesAtBegin);
+                }
 
                 return reader;
             }
@@ -239,6 +276,7 @@ internal sealed class ReplicatedConnection
                 if (statement.MayChangeSchema || (_hasChangedSchema && (IsAutocommit || verb == TransactionVerb.RollbackTo)))
                 {
                     _descriptions.Clear();
+                    _file.Answers.Clear();
                     _hasChangedSchema = !IsAutocommit;
                 }
             }
@@ -247,26 +285,17 @@ internal sealed class ReplicatedConnection
 
     /// <summary>Executes a query of this package, and returns its rows.</summary>
     /// <exception cref="DistDbException">It failed.</exception>
-    public List<SqlValue[]> Query(string sql, params SqlValue[] values)
-    {
-        lock (_lock)
-        {
-            using var reader = Send(new(sql, values));
-            List<SqlValue[]> rows = [];
-            while (Read(reader))
-            {
-                rows.Add(reader.Row!);
-            }
-
-            return rows;
-        }
-    }
+    public List<SqlValue[]> Query(string sql, params SqlValue[] values) => Fetch(new(sql, values)).Rows;
 
     /// <summary>Returns the columns of a statement without executing it; null if a node cannot describe it.</summary>
     /// <param name="statement">The statement.</param>
     /// <param name="isOutdated">Whether its execution has shown that an earlier description is wrong.</param>
+    /// <param name="isCompared">
+    /// Whether the caller compares it with a result. Only then may it come from another connection, because a new connection to a file
+    /// knows the columns that other programs have added.
+    /// </param>
     /// <exception cref="DistDbException">It is invalid, or no node responded.</exception>
-    public ColumnDescription[]? Describe(BoundStatement statement, bool isOutdated = false)
+    public ColumnDescription[]? Describe(BoundStatement statement, bool isOutdated = false, bool isCompared = false)
     {
         lock (_lock)
         {
@@ -282,7 +311,11 @@ internal sealed class ReplicatedConnection
 
             try
             {
-                return _descriptions[statement.Sql] = [.. Query(query.Sql).Select(row => new ColumnDescription(row))];
+                var result = _hasChangedSchema
+                    ? Fetch(query)
+                    : _file.Answers.Get(statement.Sql, () => Fetch(query), refreshes: !isCompared);
+                ColumnDescription[] columns = [.. result.Rows.Select(row => new ColumnDescription(row))];
+                return isCompared && !_hasChangedSchema ? columns : _descriptions[statement.Sql] = columns;
             }
             catch (DistDbException e) when (e.Code == ErrorCodes.Forbidden)
             {
@@ -311,6 +344,7 @@ internal sealed class ReplicatedConnection
         if (IsAutocommit)
         {
             Write(blob);
+            _file.Committed(hasChangedRows: true);
         }
         else if (!_unsent.Contains(blob))
         {
@@ -355,16 +389,85 @@ internal sealed class ReplicatedConnection
 
     private int Shown(int code) => UsesExtendedCodes ? code : code & 0xff;
 
-    private void CreateDatabase(DistDbException missing)
+    private StatementResult Fetch(BoundStatement statement)
     {
+        lock (_lock)
+        {
+            using var reader = Send(statement);
+            StatementResult result = new()
+            {
+                Columns = reader.FieldCount == 0 ? null : [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)],
+            };
+            while (Read(reader))
+            {
+                result.Rows.Add(reader.Row!);
+            }
+
+            return result;
+        }
+    }
+
+    /// <summary>Executes a statement that is not sent as it is. Returns null for any other.</summary>
+    private StatementResult? Answer(BoundStatement statement)
+    {
+        if (statement.FirstWord == "VACUUM" && new SqlTokens(statement.Sql) is var tokens && tokens.SkipPast("INTO"))
+        {
+            var command = statement.Sql[..tokens.PreviousEnd];
+            var target = Query($"SELECT quote(({tokens.TakeRest()}))", [.. statement.Values])[0][0].Text;
+            using var copy = Download();
+            copy.Database.Run($"PRAGMA synchronous = FULL; {command} {target}");
+            return StatementResult.Nothing;
+        }
+
+        if (statement.Pragma is not { } pragma || _connection.Session.Sql.IsLost)
+        {
+            return null;
+        }
+
+        // Nodes ignore these, or only confirm that the database has foreign keys. Their answer is the same each time.
+        var isConstant =
+            KnownPragmas.UseOf(pragma.Name) is PragmaUse.Tune or PragmaUse.Report or PragmaUse.Maintain
+            || (KnownPragmas.UseOf(pragma.Name) is PragmaUse.Read && !KnownPragmas.IsFact(pragma.Name))
+            || pragma is { Name: Pragma.ForeignKeys, IsOn: true };
+        return _settings.Answer(pragma)
+            ?? (
+                isConstant && _connection.Session.Sql.Next(statement) is SessionStep.Send
+                    ? _file.Answers.Get(statement.Sql, () => Fetch(statement))
+                    : null
+            );
+    }
+
+    /// <summary>
+    /// Compiles a definition with <see cref="QuotedNames"/>. It cannot be executed in that form, because SQLite stores its text.
+    /// </summary>
+    private void CheckNames(BoundStatement definition)
+    {
+        var strict = QuotedNames.MakeStrict(definition.Sql);
+        if (strict == definition.Sql || !_settings.HasStrictNames(definition))
+        {
+            return;
+        }
+
         try
         {
-            Query(Request.Creates ? $"CREATE DATABASE IF NOT EXISTS {SqlName.Quote(_connection.Database)}" : throw missing);
+            // A node's reader ignores CHECK constraints. A table needs nothing else of the schema, so the own SQLite can judge it.
+            if (definition.FirstWords(2) is ["CREATE", "TABLE"] && !new SqlTokens(strict).SkipPast("SELECT"))
+            {
+                using var scratch = LocalDatabase.Open(":memory:");
+                scratch.Run(strict);
+                return;
+            }
+
+            // After a read, the first write of a transaction would fail instead of waiting for the lock.
+            using var outside = _connection.Session.HasUnsentTransaction ? RemoteDatabase.Open(_database) : null;
+            var sql = new BoundStatement(strict, []).DescribeColumns()!.Sql;
+            _ = outside is null ? Query(sql) : outside.Run(sql);
         }
-        catch (DistDbException e) when (e.Code is ErrorCodes.NoSuchDatabase or ErrorCodes.Forbidden)
+        catch (DistDbException e)
+            when (e.Code is ErrorCodes.SqlError or ErrorCodes.Forbidden && !e.Message.StartsWith("no such column", StringComparison.Ordinal)
+            )
         {
-            // Only here: callers take this code to mean that there is no database, which an unreachable cluster must not suggest.
-            throw ResultCodes.SqlError($"unable to open database file: {e.Message}", SQLITE_CANTOPEN);
+            // The execution decides about all other faults, and reports them with the application's own text.
         }
     }
 
@@ -375,12 +478,19 @@ internal sealed class ReplicatedConnection
             throw ResultCodes.SqlError("near \"CONCURRENT\": syntax error");
         }
 
-        if (statement is { Control: null, IsRead: false })
+        if (
+            statement is { Control: null, IsRead: false }
+            && !(statement.FirstWord == "VACUUM" && new SqlTokens(statement.Sql).SkipPast("INTO"))
+        )
         {
             RequireWritable();
         }
 
         _callbacks.Check(statement, hasWritten: !IsAutocommit && WriteCount > _writeCountAtBegin);
+        if (statement.MayChangeSchema)
+        {
+            CheckNames(statement);
+        }
     }
 
     /// <summary>
@@ -469,6 +579,11 @@ internal sealed class ReplicatedConnection
         if (_connection.State != ConnectionState.Open)
         {
             throw ResultCodes.SqlError("The connection is closed.", SQLITE_MISUSE);
+        }
+
+        if (statement.Control?.Verb != TransactionVerb.Rollback)
+        {
+            _file.RequireIntact();
         }
 
         // A cancelled write or commit would have an unknown outcome. SQLite, too, lets a statement finish if it is interrupted late.

@@ -70,6 +70,9 @@ internal sealed class ReplicatedStatement
     /// <exception cref="DistDbException">The request failed. SQLite's function has no result code for that.</exception>
     public IReadOnlyList<string> ColumnNames => _names ?? (_announcedNames ??= FindNames());
 
+    /// <summary>Returns the name of a column, with the application's own quotes; null if there is no such column.</summary>
+    public string? NameAt(int column) => ColumnNames.ElementAtOrDefault(column) is { } name ? QuotedNames.Restore(name, Text) : null;
+
     /// <summary>Returns a value of the current row; NULL if there is none.</summary>
     public SqlValue ValueAt(int column) => Row is { } row && (uint)column < (uint)row.Length ? row[column] : SqlValue.Null;
 
@@ -109,7 +112,9 @@ internal sealed class ReplicatedStatement
 
         try
         {
-            _described ??= Matching(Connection.Describe(_statement)) ?? Matching(Connection.Describe(_statement, isOutdated: true)) ?? [];
+            _described ??= Matching(Connection.Describe(_statement, isCompared: true))
+                ?? Matching(Connection.Describe(_statement, isOutdated: true))
+                ?? [];
         }
         catch (DistDbException e) when (ResultCodes.IsOfSqlite(e))
         {

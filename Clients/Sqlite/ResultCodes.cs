@@ -16,6 +16,16 @@ internal static class ResultCodes
     /// <summary>Creates the error for something that works only with a file.</summary>
     public static DistDbException Unsupported(string message) => Create(ErrorCodes.Forbidden, message, SQLITE_ERROR);
 
+    /// <summary>
+    /// Creates the error for a file that does not belong to its database, and prints it. Libraries hide such errors: sqlite-net reports
+    /// only the code of a failed open, and EF Core's <c>CanConnect</c> nothing.
+    /// </summary>
+    public static DistDbException FileConflict(string message)
+    {
+        Notices.Print(message);
+        return Create(ErrorCodes.Conflict, message, SQLITE_ERROR);
+    }
+
     /// <summary>Whether the same statement could fail in this way with a file.</summary>
     public static bool IsOfSqlite(DistDbException error) => error.Code is ErrorCodes.SqlError or ErrorCodes.Constraint;
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
@@ -5,6 +6,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Sqlite.Files;
 using SQLitePCL;
 using static SQLitePCL.raw;
 
@@ -21,10 +23,12 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
 {
     private const string Main = "main";
 
-    private ImmutableStack<Func<string, DistDbDataSource?>> _routes = [];
+    // The source of each running backup of a replicated file.
+    private readonly ConcurrentDictionary<nint, LocalCopy> _copies = [];
+    private ImmutableStack<FileRoute> _routes = [];
 
-    /// <summary>Adds a function from full paths to databases, which takes precedence over the earlier ones.</summary>
-    public void AddRoute(Func<string, DistDbDataSource?> route) => ImmutableInterlocked.Push(ref _routes, route);
+    /// <summary>Adds a route, which takes precedence over the earlier ones.</summary>
+    public void AddRoute(FileRoute route) => ImmutableInterlocked.Push(ref _routes, route);
 
     // Connections.
 
@@ -32,7 +36,7 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
         Open(filename, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, default, out db) ?? local.sqlite3_open(filename, out db);
 
     public int sqlite3_open_v2(utf8z filename, out nint db, int flags, utf8z vfs) =>
-        Open(filename, flags, vfs, out db) ?? local.sqlite3_open_v2(filename, out db, flags, vfs);
+        Open(filename, flags, vfs, out db) ?? local.sqlite3_open_v2(filename, out db, flags & ~LocalDatabase.Unrouted, vfs);
 
     // SQLitePCLRaw forgets the handle even if sqlite3_close refuses because of open statements, so both functions close it.
     public int sqlite3_close(nint db) => Close(db) ?? local.sqlite3_close(db);
@@ -153,10 +157,8 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
 
     public int sqlite3_db_config(sqlite3 db, int op, int val, out int result)
     {
-        result = Flag(val > 0)!.Value;
-        return Of(db) is not null && op == SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION
-            ? SQLITE_OK
-            : FileOf(db).sqlite3_db_config(db, op, val, out result);
+        result = Flag(Of(db)?.Configure(op, val)) ?? -1;
+        return result >= 0 ? SQLITE_OK : FileOf(db).sqlite3_db_config(db, op, val, out result);
     }
 
     public int sqlite3_load_extension(sqlite3 db, utf8z zFile, utf8z zProc, out utf8z pzErrMsg)
@@ -306,7 +308,7 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
         Of(stmt) is { } statement ? statement.Row?.Length ?? 0 : local.sqlite3_data_count(stmt);
 
     public utf8z sqlite3_column_name(sqlite3_stmt stmt, int index) =>
-        Of(stmt) is { } statement ? Utf8(statement.ColumnNames.ElementAtOrDefault(index)) : local.sqlite3_column_name(stmt, index);
+        Of(stmt) is { } statement ? Utf8(statement.NameAt(index)) : local.sqlite3_column_name(stmt, index);
 
     public utf8z sqlite3_column_decltype(sqlite3_stmt stmt, int index) =>
         Of(stmt) is { } statement ? Utf8(statement.DescribeColumn(index)?.DeclaredType) : local.sqlite3_column_decltype(stmt, index);
@@ -410,10 +412,28 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
         return SQLITE_OK;
     }
 
-    // What only a file can do.
+    // Backups. A failed download throws, because callers would look for its message in the target's connection.
 
-    public sqlite3_backup sqlite3_backup_init(sqlite3 destDb, utf8z destName, sqlite3 sourceDb, utf8z sourceName) =>
-        FileOf(Of(destDb) is null ? sourceDb : destDb).sqlite3_backup_init(destDb, destName, sourceDb, sourceName);
+    public sqlite3_backup sqlite3_backup_init(sqlite3 destDb, utf8z destName, sqlite3 sourceDb, utf8z sourceName)
+    {
+        var library = FileOf(destDb);
+        var copy = Of(sourceDb)?.Download();
+        var backup = library.sqlite3_backup_init(destDb, destName, copy?.Database.Handle ?? sourceDb, sourceName);
+        if (copy is not null && (backup.IsInvalid || !_copies.TryAdd(backup.DangerousGetHandle(), copy)))
+        {
+            copy.Dispose();
+        }
+
+        return backup;
+    }
+
+    public int sqlite3_backup_finish(nint backup)
+    {
+        using var copy = _copies.TryRemove(backup, out var found) ? found : null;
+        return local.sqlite3_backup_finish(backup);
+    }
+
+    // What only a file can do.
 
     public int sqlite3_snapshot_get(sqlite3 db, utf8z schema, out nint snap) => FileOf(db).sqlite3_snapshot_get(db, schema, out snap);
 
@@ -478,8 +498,6 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
     public int sqlite3_backup_remaining(sqlite3_backup backup) => local.sqlite3_backup_remaining(backup);
 
     public int sqlite3_backup_pagecount(sqlite3_backup backup) => local.sqlite3_backup_pagecount(backup);
-
-    public int sqlite3_backup_finish(nint backup) => local.sqlite3_backup_finish(backup);
 
     public int sqlite3_config_log(delegate_log func, object v) => local.sqlite3_config_log(func, v);
 
@@ -681,7 +699,7 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
 
     private static int Report(ReplicatedStatement statement, delegate_exec callback, object state)
     {
-        nint[] names = [.. statement.ColumnNames.Select(Marshal.StringToCoTaskMemUTF8)];
+        nint[] names = [.. statement.ColumnNames.Select((_, i) => Marshal.StringToCoTaskMemUTF8(statement.NameAt(i)))];
         nint[] values = [.. names.Select((_, i) => Marshal.StringToCoTaskMemUTF8(ValueAs(statement, i, FieldValue.ToText)))];
         try
         {
@@ -707,20 +725,13 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
     /// <returns>The result code; null if the file is not replicated.</returns>
     private int? Open(utf8z filename, int flags, utf8z vfs, out nint db)
     {
-        db = 0;
-        if (
-            OpenRequest.Parse(filename.utf8_to_string(), flags, vfs.utf8_to_string()) is not { } request
-            || Volatile.Read(ref _routes).Select(route => route(request.FullPath)).FirstOrDefault(found => found is not null)
-                is not { } database
-        )
-        {
-            return null;
-        }
+        var connection = OpenRequest.Parse(filename.utf8_to_string(), flags, vfs.utf8_to_string()) is { } request
+            ? Volatile.Read(ref _routes).Select(route => route.Open(request)).FirstOrDefault(found => found is not null)
+            : null;
 
         // As in SQLite, the caller also gets a handle after a failure, to read the message.
-        var connection = new ReplicatedConnection(request, database);
-        db = connection.Handle;
-        return connection.Open();
+        db = connection?.Handle ?? 0;
+        return connection?.Code;
     }
 
     /// <summary>Returns the local library for one of its handles.</summary>

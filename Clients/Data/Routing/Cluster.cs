@@ -288,7 +288,7 @@ internal sealed class Cluster
             }
 
             var pause = Backoff.Delay((tries / _servers.Length) - 1, failure.RetryAfter, Random);
-            if (Left() <= pause || Time.GetElapsedTime(firstFailure.Value) + pause > RetryTimeMax)
+            if (Left() <= pause || Time.GetElapsedTime(firstFailure.Value) + pause > (request.RetryTimeMax ?? RetryTimeMax))
             {
                 throw Explain(request, reported, mayBeDone);
             }

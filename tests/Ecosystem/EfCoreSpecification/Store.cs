@@ -147,6 +147,7 @@ internal sealed class Store : RelationalTestStore
         using var cluster = new DistDbDataSource($"Servers={_fileServers}");
         using var drop = cluster.CreateCommand($"DROP DATABASE IF EXISTS \"{database.ToLowerInvariant()}\"");
         drop.ExecuteNonQuery();
+        File.Delete(Path.Combine(_folder.FullName, $"{database}.db"));
     }
 
     private static void Configure<TBuilder, TExtension>(RelationalDbContextOptionsBuilder<TBuilder, TExtension> options)

@@ -79,7 +79,7 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
         builder.Services.AddDistDb(options => options.Temporary = true);
         await using var app = builder.Build();
         DistDbSqlite.Replicate("app.db", app.Services.GetRequiredService<DistDbDataSource>());
-        await CreateTableAsync("app.db");
+        await CreateTableAsync("embedded/app.db");
 
         async Task CreateTableAsync(string file)
         {

@@ -16,13 +16,14 @@ public sealed class BlockedThreadPoolTests(SharedCluster shared) : IClassFixture
             {
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
+                WorkingDirectory = shared.Cluster.Folder,
                 Environment = { ["DOTNET_ThreadPool_ForceMinWorkerThreads"] = "0" },
             }
         )!;
 
         var output = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
 
-        string.Concat(output).Trim().Should().Be("holder waiter; the minimum is restored");
+        output[0].Trim().Should().Be("holder waiter; the minimum is restored", output[1]);
     }
 
     /// <summary>The entry point of the process. By itself, the pool would need minutes to get past the blocked tasks.</summary>

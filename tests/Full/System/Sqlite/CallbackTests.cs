@@ -137,8 +137,7 @@ public sealed class CallbackTests : IClassFixture<SharedCluster>, IDisposable
     {
         using var plain = ReplicatedFile.Open(_file.PlainPath);
 
-        _connection.Invoking(c => c.BackupDatabase(plain)).Should().Throw<NotSupportedException>().WithMessage("*distdb backup*");
-        plain.Invoking(c => c.BackupDatabase(_connection)).Should().Throw<NotSupportedException>();
+        plain.Invoking(c => c.BackupDatabase(_connection)).Should().Throw<NotSupportedException>().WithMessage("*distdb restore*");
         _connection.Invoking(c => c.LoadExtension("none")).Should().Throw<SqliteException>().WithMessage("*--extensions*");
     }
 

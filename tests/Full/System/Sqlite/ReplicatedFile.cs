@@ -1,3 +1,4 @@
+using Dapper;
 using DistDb.Sqlite;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
@@ -17,8 +18,13 @@ internal sealed class ReplicatedFile : IDisposable
     public ReplicatedFile(IEnumerable<ProcessNode> servers, string options = "", string? database = null)
     {
         Database = database ?? $"file_{Interlocked.Increment(ref _count)}";
-        DistDbSqlite.Replicate(Path, $"Servers={string.Join(',', servers.Select(node => node.Address))};Database={Database};{options}");
+        ConnectionString = $"Servers={string.Join(',', servers.Select(node => node.Address))};Database={Database};{options}";
+        Restart();
     }
+
+    public string ConnectionString { get; }
+
+    public string Folder => _folder.FullName;
 
     public string Database { get; }
 
@@ -26,6 +32,19 @@ internal sealed class ReplicatedFile : IDisposable
 
     /// <summary>The path of an ordinary file.</summary>
     public string PlainPath => $"{_folder.FullName}/plain.db";
+
+    /// <summary>Forgets all that the process knows about the file, as a new start of the application does.</summary>
+    public void Restart() => DistDbSqlite.Replicate(Path, ConnectionString);
+
+    /// <summary>Opens a file, executes statements, and returns the first value.</summary>
+    public static object? Run(string path, string sql)
+    {
+        using var connection = Open(path);
+        return connection.ExecuteScalar(sql);
+    }
+
+    /// <inheritdoc cref="Run(string, string)"/>
+    public object? Run(string sql) => Run(Path, sql);
 
     /// <summary>Opens a connection without a pool.</summary>
     public static SqliteConnection Open(string path, string options = "")
@@ -46,7 +65,7 @@ internal sealed class ReplicatedFile : IDisposable
         string.Join('\n', actual.Where((line, i) => line != expected.ElementAtOrDefault(i)).Take(5))
             .Should()
             .Be(string.Join('\n', expected.Where((line, i) => line != actual.ElementAtOrDefault(i)).Take(5)));
-        File.Exists(Path).Should().BeFalse();
+        File.ReadAllText(Path).Should().Contain("marker of DistDb");
 
         List<string> Log(string path)
         {

@@ -35,7 +35,7 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
             HasTable(name).Should().BeFalse(name);
         }
 
-        Directory.GetFiles(folder!).Should().Equal(_file.PlainPath);
+        Directory.GetFiles(folder!).Should().BeEquivalentTo(_file.Path, _file.PlainPath);
 
         static bool HasTable(string name)
         {
@@ -79,7 +79,7 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
         await using var source = node.CreateDataSource("main");
         var isRouting = new AsyncLocal<bool> { Value = true };
         DistDbSqlite.Replicate(_ => isRouting.Value ? source : null);
-        using var connection = ReplicatedFile.Open("any.db");
+        using var connection = ReplicatedFile.Open($"{_file.Folder}/any.db");
 
         connection.Execute("CREATE TABLE t (a); INSERT INTO t VALUES ('embedded')");
         await node.BackUpAsync(_file.PlainPath);
@@ -273,6 +273,7 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
 
         (unknown.SqliteErrorCode, unknown.Message.Contains("outcome of the write is unknown")).Should().Be((SQLITE_IOERR, true));
         FluentActions.Invoking(() => QueryLikeSqliteNet(connection, "SELECT a FROM t")).Should().Throw<DistDbException>();
+        impatient.Restart();
         ErrorOf(() => impatient.Open()).SqliteErrorCode.Should().Be(SQLITE_IOERR, "CANTOPEN would mean that there is no database");
     }
 

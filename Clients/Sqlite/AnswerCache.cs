@@ -1,0 +1,47 @@
+using System.Collections.Concurrent;
+using DistDb.Data;
+
+namespace DistDb.Sqlite;
+
+/// <summary>
+/// Results that are the same for all connections to a file: of ignored pragmas, and of the descriptions of queries. Applications open a
+/// connection for each request, and each would ask for them again. Thread safe.
+/// </summary>
+internal sealed class AnswerCache
+{
+    /// <summary>The size for all files together, in characters; about 20 MB. When it is reached, the cache begins anew.</summary>
+    private const int SizeMax = 10 << 20;
+
+    private const int RowSize = 200;
+
+    private static readonly ConcurrentDictionary<(object Generation, string Sql), StatementResult> _all = [];
+    private static int _size;
+
+    private volatile object _generation = new();
+
+    /// <summary>Whether it has a statement's result.</summary>
+    public bool Contains(string sql) => _all.ContainsKey((_generation, sql));
+
+    /// <summary>Returns a statement's result, which the caller must not change.</summary>
+    /// <param name="sql">The statement.</param>
+    /// <param name="fetch">Gets the result from a node. Its errors are not kept.</param>
+    /// <param name="refreshes">Whether to fetch it even if it is known.</param>
+    public StatementResult Get(string sql, Func<StatementResult> fetch, bool refreshes = false)
+    {
+        var key = (_generation, sql);
+        if (refreshes || !_all.TryGetValue(key, out var result))
+        {
+            _all[key] = result = fetch();
+            if (Interlocked.Add(ref _size, sql.Length + (RowSize * (1 + result.Rows.Count))) > SizeMax)
+            {
+                _size = 0;
+                _all.Clear();
+            }
+        }
+
+        return result;
+    }
+
+    /// <summary>Forgets this file's results, also those that are being fetched.</summary>
+    public void Clear() => _generation = new();
+}

@@ -1,0 +1,192 @@
+using DistDb.Data;
+
+namespace DistDb.Sqlite.Files;
+
+/// <summary>
+/// Ties a path to its database, so that the two never differ silently (ADR 51). The first connection leaves a <see cref="Marker"/> there,
+/// and each statement requires that it is still there. All connections of the process to that path share this. Thread safe.
+/// </summary>
+/// <param name="path">The file, without links.</param>
+/// <param name="acceptsMovedMarker">Whether a marker that was made for another path counts.</param>
+internal sealed class FileBinding(string path, bool acceptsMovedMarker)
+{
+    private readonly object _lock = new();
+
+    // Null until a connection has been opened.
+    private volatile MarkerWatch? _watch;
+
+    /// <summary>The file, without links.</summary>
+    public string Path => path;
+
+    /// <summary>What nodes have answered to its connections.</summary>
+    public AnswerCache Answers { get; } = new();
+
+    private bool HasFile => new FileInfo(path) is { Exists: true, Length: > 0 };
+
+    /// <summary>Checks the file for a new connection. Only the first one sends requests.</summary>
+    /// <param name="source">The database.</param>
+    /// <param name="creates">Whether the database is created if neither it nor a file exists.</param>
+    /// <exception cref="DistDbException">The file and the database do not belong together, or no node responded.</exception>
+    public void Open(DistDbDataSource source, bool creates)
+    {
+        lock (_lock)
+        {
+            if (IsIntact())
+            {
+                return;
+            }
+
+            // An application may begin anew after it has deleted its file, but only if the data has gone with it.
+            using var database = RemoteDatabase.Open(source);
+            if (_watch is not null && database.ReadState() == DatabaseState.HasContent)
+            {
+                throw Changed();
+            }
+
+            try
+            {
+                Bind(Marker.Read(path) ?? PlaceMarker(database, creates), database);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                throw ResultCodes.FileConflict(
+                    $"{path} cannot be replaced with a marker: {e.Message} No data was lost. The program must be able to rename and create "
+                        + "files there; in a container, mount the folder instead of the file."
+                );
+            }
+        }
+    }
+
+    /// <summary>
+    /// Gives a new instance of an application its marker before it starts. Many take a missing file for a new database, and would create
+    /// their tables again.
+    /// </summary>
+    /// <exception cref="DistDbException">No node responded.</exception>
+    public void PlaceMarkerIfMissing(DistDbDataSource source)
+    {
+        using var database = HasFile ? null : RemoteDatabase.Open(source);
+        if (database?.ReadState() == DatabaseState.HasContent)
+        {
+            _ = PlaceMarker(database, creates: false);
+        }
+    }
+
+    /// <summary>Checks the file before a statement.</summary>
+    /// <exception cref="DistDbException">It is no longer the marker.</exception>
+    public void RequireIntact()
+    {
+        if (!IsIntact())
+        {
+            throw Changed();
+        }
+    }
+
+    /// <summary>A connection has committed a write.</summary>
+    /// <param name="hasChangedRows">Whether that shows that the database has had data.</param>
+    public void Committed(bool hasChangedRows) => _watch!.Advance(hasChangedRows);
+
+    private bool IsIntact()
+    {
+        try
+        {
+            return _watch?.IsIntact() == true;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw ResultCodes.FileConflict($"The marker {path} cannot be read: {e.Message} The statement was not executed.");
+        }
+    }
+
+    private DistDbException Changed() =>
+        ResultCodes.FileConflict(
+            $"{path} was deleted or replaced while the program was running. That has not changed its database, which is in a DistDb "
+                + "cluster, so statements are refused. To replace the data, use 'distdb restore' or 'distdb import --replace'; to delete "
+                + "it, use DROP DATABASE. Then start the program again."
+        );
+
+    private void Bind(Marker? marker, RemoteDatabase database)
+    {
+        var state = database.ReadState();
+        var problem =
+            marker is null ? null
+            : !marker.Database.Equals(database.Name, StringComparison.OrdinalIgnoreCase)
+                ? $"stands for the database \"{marker.Database}\", not for \"{database.Name}\". Correct the name; or, to change databases,"
+            : !acceptsMovedMarker && !FileRoute.PathComparer.Equals(marker.Path, path)
+                ? $"is a copy of the one at {marker.Path}, and has no data of its own. If the program's file has moved here,"
+            : state == DatabaseState.Missing || (state == DatabaseState.Empty && marker.HasData)
+                ? $"stands for the database \"{marker.Database}\" at {marker.Servers}, but at {database.Servers} that is gone or empty. "
+                    + "Correct the address, or restore the database; or, to begin without data,"
+            : null;
+        if (problem is not null)
+        {
+            throw ResultCodes.FileConflict($"The marker {path} {problem} delete the marker. Nothing was changed.");
+        }
+
+        var watch = new MarkerWatch(path, marker);
+        watch.Advance(hasData: state == DatabaseState.HasContent);
+        Answers.Clear();
+        _watch = watch;
+        Notices.Print(
+            $"The data of {path} is in the database \"{database.Name}\". Copies of that file are no backups; use 'distdb backup'."
+        );
+    }
+
+    /// <summary>Imports the file if there is one, and writes the marker. Returns null if the folder can have no files.</summary>
+    private Marker? PlaceMarker(RemoteDatabase database, bool creates)
+    {
+        if (!HasFile)
+        {
+            database.Require(creates);
+        }
+
+        try
+        {
+            Directory.CreateDirectory(System.IO.Path.GetDirectoryName(path)!);
+            using var turn = WaitForOtherInstances();
+            if (Marker.Read(path) is { } placed)
+            {
+                return placed;
+            }
+
+            if (HasFile)
+            {
+                FileImport.Run(path, database);
+            }
+
+            // Half a marker would count as a user's file after a crash.
+            var (marker, draft) = (new Marker(database.Name, database.Servers, path, HasData: false), $"{path}.distdb-draft");
+            using (var file = new FileStream(draft, FileMode.Create, FileAccess.Write, FileShare.None, 0, FileOptions.WriteThrough))
+            {
+                marker.Write(file);
+            }
+
+            File.Move(draft, path, overwrite: !HasFile);
+            return marker;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException && !HasFile)
+        {
+            // For example in a read-only container, where no local database can appear either.
+            Notices.Print($"{path} has no marker: {e.Message}");
+            return null;
+        }
+    }
+
+    /// <summary>Locks the path until the result is disposed, or the process ends. SQLite's lock would move away with the file.</summary>
+    private FileStream WaitForOtherInstances()
+    {
+        // EWOULDBLOCK on Linux and on macOS, and ERROR_SHARING_VIOLATION.
+        int[] taken = [11, 35, unchecked((int)0x80070020)];
+        while (true)
+        {
+            try
+            {
+                return new($"{path}.distdb-lock", FileMode.OpenOrCreate, FileAccess.Write, FileShare.None, 0, FileOptions.DeleteOnClose);
+            }
+            catch (IOException e) when (taken.Contains(e.HResult))
+            {
+                Notices.Print($"Waiting for another process that imports {path}.");
+                Thread.Sleep(100);
+            }
+        }
+    }
+}

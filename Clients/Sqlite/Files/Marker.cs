@@ -1,0 +1,81 @@
+using System.Globalization;
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace DistDb.Sqlite.Files;
+
+/// <summary>The text that stands in the place of a replicated file (ADR 51). SQLite rejects it with "file is not a database".</summary>
+/// <param name="Database">The database's name.</param>
+/// <param name="Servers">Its nodes when the marker was made. Only people read this, because addresses change.</param>
+/// <param name="Path">Where the marker was made. A marker at another path is a copy.</param>
+/// <param name="HasData">Whether the database has had data, so that an empty one with its name is another one.</param>
+/// <param name="WrittenAt">When a program last started or committed through this marker, in UTC.</param>
+/// <param name="Writer">That run of the program.</param>
+internal sealed partial record Marker(
+    string Database,
+    string Servers,
+    string Path,
+    bool HasData,
+    DateTime WrittenAt = default,
+    Guid Writer = default
+)
+{
+    /// <summary>More than any marker has, so that a database is not read to its end.</summary>
+    private const int BytesMax = 16 << 10;
+
+    /// <summary>Opens a file without keeping the application from it.</summary>
+    public static FileStream Open(string path, FileAccess access) =>
+        new(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+
+    /// <summary>Reads a marker; null if there is no file, or another one.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static Marker? Read(string path)
+    {
+        try
+        {
+            using var file = Open(path, FileAccess.Read);
+            return Read(file);
+        }
+        catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            return null;
+        }
+    }
+
+    /// <inheritdoc cref="Read(string)"/>
+    public static Marker? Read(FileStream file)
+    {
+        var bytes = new byte[Math.Min(file.Length, BytesMax)];
+        var text = Encoding.UTF8.GetString(bytes, 0, file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false));
+        return
+            Fields().Match(text.ReplaceLineEndings("\n"))
+                is { Success: true, Groups: [_, var database, var servers, var path, var data, var time, var run] }
+            && DateTime.TryParseExact(time.Value, "O", CultureInfo.InvariantCulture, DateTimeStyles.RoundtripKind, out var writtenAt)
+            && Guid.TryParse(run.Value, out var writer)
+            ? new(database.Value, servers.Value, path.Value, data.Value == "1", writtenAt, writer)
+            : null;
+    }
+
+    /// <summary>Overwrites a file. The values that change have a fixed length, so that needs no room on the disk.</summary>
+    /// <exception cref="IOException">The file cannot be written.</exception>
+    public void Write(FileStream file)
+    {
+        var text = $"""
+            This is a marker of DistDb, not a SQLite database. A copy of it is no backup.
+            The data is in a cluster. Start the program with "distdb run", or get a SQLite file with "distdb backup".
+            Database: {Database}
+            Servers: {Servers}
+            Path: {Path}
+            Has data: {(HasData ? 1 : 0)}
+            Last write: {DateTime.SpecifyKind(WrittenAt, DateTimeKind.Utc):O} by {Writer}
+
+            """;
+        file.Position = 0;
+        file.Write(Encoding.UTF8.GetBytes(text));
+    }
+
+    [GeneratedRegex(
+        @"\AThis is a marker of DistDb.*\n.*\nDatabase: (.*)\nServers: (.*)\nPath: (.*)\nHas data: (.)\nLast write: (\S+) by (\S+)"
+    )]
+    private static partial Regex Fields();
+}

@@ -1,0 +1,279 @@
+using Dapper;
+using DistDb.Data;
+using DistDb.Hosting;
+using DistDb.Sqlite;
+using Microsoft.Data.Sqlite;
+using static DistDb.Tests.System.Sqlite.ReplicatedFile;
+
+namespace DistDb.Tests.System.Sqlite;
+
+/// <summary>The local file and its database never differ silently: the import at the first open, and the marker.</summary>
+public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<SharedCluster>, IDisposable
+{
+    private const string Seed = "CREATE TABLE t (a); INSERT INTO t VALUES ('old')";
+    private const string Insert = "INSERT INTO t VALUES ('new')";
+    private const string Rows = "SELECT group_concat(a) FROM t";
+
+    // Through a follower, which forwards the import.
+    private readonly ReplicatedFile _file = new([shared.Cluster[1]]);
+
+    private string Kept => $"{_file.Path}.before-distdb";
+
+    public void Dispose() => _file.Dispose();
+
+    [Theory]
+    [InlineData(Seed, "")]
+    [InlineData($"PRAGMA journal_mode = WAL; {Seed}", "-wal")]
+    [InlineData($"{Seed}; PRAGMA cache_size = 1; BEGIN; DELETE FROM t; INSERT INTO t VALUES (zeroblob(1000000))", "-journal")]
+    public void Committed_rows_of_a_killed_program_are_imported_once_and_kept(string sql, string suffix)
+    {
+        using var killed = Open(_file.PlainPath);
+        killed.Execute($"PRAGMA user_version = 7; {sql}");
+        BringFile();
+
+        _file.Run($"{Insert}; PRAGMA user_version").Should().Be(7);
+        Directory.GetFiles(_file.Folder, "replicated*").Should().BeEquivalentTo(_file.Path, Kept);
+
+        // As a new container does.
+        BringFile();
+        _file.Restart();
+
+        _file.Run(Rows).Should().Be("old,new");
+        (Run(Kept, Rows), Run($"{Kept}-2", Rows)).Should().Be(("old", "old"));
+
+        void BringFile() => Array.ForEach(["", suffix], each => File.Copy(_file.PlainPath + each, _file.Path + each, overwrite: true));
+    }
+
+    [Theory]
+    [InlineData("before the upload")]
+    [InlineData("after the upload")]
+    [InlineData("after the checkpoint")]
+    [InlineData("after the rename")]
+    public void Import_is_completed_after_a_kill(string step)
+    {
+        CreateFile($"PRAGMA journal_mode = WAL; {Seed}");
+        if (step != "before the upload")
+        {
+            _file.Open().Dispose();
+            File.Delete(_file.Path);
+        }
+
+        if (step is "after the upload" or "after the checkpoint")
+        {
+            File.Move(step == "after the upload" ? _file.PlainPath : Kept, _file.Path);
+        }
+
+        Array.ForEach(["lock", "copy", "copy-journal", "draft"], suffix => File.WriteAllText($"{_file.Path}.distdb-{suffix}", "half"));
+        _file.Restart();
+
+        (_file.Run(Rows), Run(Kept, Rows)).Should().Be(("old", "old"));
+    }
+
+    [Fact]
+    public void Import_whose_response_is_lost_does_not_overwrite_later_writes()
+    {
+        CreateFile();
+        using var other = new ReplicatedFile(shared.Cluster.Nodes, database: _file.Database);
+        using var handler = new UploadHandler(async send =>
+        {
+            var response = await send();
+            return response.IsSuccessStatusCode && other.Run(Insert) is null ? throw new HttpRequestException("lost") : response;
+        });
+        DistDbSqlite.Replicate(_file.Path, new DistDbDataSource(_file.ConnectionString, handler));
+
+        _file.Run(Rows).Should().Be("old,new");
+    }
+
+    [Fact]
+    public void Database_that_gets_content_just_before_the_upload_keeps_it()
+    {
+        CreateFile();
+        using var other = new ReplicatedFile(shared.Cluster.Nodes, database: _file.Database);
+        using var handler = new UploadHandler(send =>
+        {
+            other.Run($"CREATE TABLE t (a); {Insert}");
+            return send();
+        });
+        DistDbSqlite.Replicate(_file.Path, new DistDbDataSource(_file.ConnectionString, handler));
+
+        RequireRefusal("*already has other content*move the file away*");
+
+        other.Run(Rows).Should().Be("new");
+        File.ReadAllBytes(_file.Path).Should().Equal(File.ReadAllBytes(_file.PlainPath));
+    }
+
+    [Theory]
+    [InlineData("INSERT INTO t VALUES ('local')")]
+    [InlineData("PRAGMA user_version = 1")]
+    public void File_that_has_changed_since_its_import_is_refused(string change)
+    {
+        CreateFile();
+        _file.Open().Dispose();
+        CreateFile(change);
+        _file.Restart();
+
+        RequireRefusal("*already has other content*");
+    }
+
+    [Theory]
+    [InlineData("PRAGMA journal_mode = WAL; SELECT * FROM t")]
+    [InlineData("BEGIN IMMEDIATE")]
+    public void File_that_another_program_uses_is_not_imported(string sql)
+    {
+        CreateFile();
+        using (var other = Node.Database.Files.PlainSqlite.Open(_file.Path))
+        {
+            other.Execute(sql);
+            RequireRefusal("*database is locked. Stop the other program*");
+        }
+
+        _file.Run(Rows).Should().Be("old");
+    }
+
+    [Fact]
+    public void File_without_content_counts_as_none_and_any_other_is_left_alone()
+    {
+        _file.Run(Seed);
+        foreach (var sql in (string[])["SELECT 'nothing is written'", "PRAGMA journal_mode = WAL"])
+        {
+            CreateFile(sql);
+            _file.Restart();
+            _file.Run(Rows).Should().Be("old");
+        }
+
+        File.WriteAllText(_file.Path, "encrypted, for example");
+        _file.Restart();
+
+        RequireRefusal("*Error 1:*file is not a database*");
+        File.ReadAllText(_file.Path).Should().Be("encrypted, for example");
+    }
+
+    [Fact]
+    public void Name_means_one_path_and_a_copy_of_the_marker_never_reaches_the_database()
+    {
+        var name = $"{_file.Database}.db";
+        var (live, copy) = ($"{_file.Folder}/{name}", $"{Directory.CreateDirectory($"{_file.Folder}/export").FullName}/{name}");
+        DistDbSqlite.Replicate(name, _file.ConnectionString);
+        Run(live, Seed);
+        File.Copy(live, copy);
+
+        copy.Invoking(path => Run(path, "DELETE FROM t")).Should().Throw<SqliteException>().WithMessage("*file is not a database*");
+        DistDbSqlite.Replicate(name, _file.ConnectionString);
+        copy.Invoking(path => Run(path, "DELETE FROM t"))
+            .Should()
+            .Throw<SqliteException>()
+            .WithMessage($"*is a copy of the one at {live}*");
+
+        Run(live, Rows).Should().Be("old");
+    }
+
+    [Fact]
+    public void Link_stays_and_its_target_becomes_the_marker()
+    {
+        Run(_file.PlainPath, Seed);
+        File.CreateSymbolicLink(_file.Path, Path.GetFileName(_file.PlainPath));
+        _file.Restart();
+
+        _file.Run(Insert);
+
+        Run(_file.PlainPath, Rows).Should().Be("old,new");
+        new FileInfo(_file.Path).LinkTarget.Should().NotBeNull();
+    }
+
+    [Theory]
+    [InlineData("deleted")]
+    [InlineData("emptied")]
+    [InlineData("copied back")]
+    [InlineData("replaced with the original")]
+    public void Statements_fail_after_the_marker_was(string change)
+    {
+        CreateFile();
+        using var connection = _file.Open();
+        File.Copy(_file.Path, $"{_file.Path}.bak");
+        connection.Execute($"{Insert}; BEGIN; DELETE FROM t");
+
+        Action apply = change switch
+        {
+            "deleted" => () => File.Delete(_file.Path),
+            "emptied" => () => File.WriteAllText(_file.Path, ""),
+            _ => () => File.Copy(change == "copied back" ? $"{_file.Path}.bak" : Kept, _file.Path, overwrite: true),
+        };
+        apply();
+
+        connection.Invoking(c => c.Execute("COMMIT;")).Should().Throw<SqliteException>().WithMessage("*was deleted or replaced*");
+        connection.Execute("ROLLBACK;");
+        RequireRefusal("*was deleted or replaced*");
+        _file.Restart();
+        _file.Run(Rows).Should().Be("old,new");
+    }
+
+    [Fact]
+    public async Task Instances_share_a_marker_and_other_programs_may_touch_it()
+    {
+        using var first = _file.Open();
+        first.Execute(Seed);
+        _file.Restart();
+        using var second = _file.Open();
+
+        await Task.WhenAll(new[] { first, second }.Select(each => Task.Run(() => each.Execute(Insert, Enumerable.Repeat(new { }, 50)))));
+        File.SetLastWriteTimeUtc(_file.Path, DateTime.UnixEpoch);
+
+        first.ExecuteScalar("SELECT count(*) FROM t").Should().Be(101);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Marker_whose_database_is_gone_is_refused_until_it_is_deleted(bool isCreatedAgain)
+    {
+        _file.Run(Seed);
+        (await shared.Cluster.Master.ExecAsync($"DROP DATABASE {_file.Database}")).IsOk.Should().BeTrue();
+        (!isCreatedAgain || (await shared.Cluster.Master.ExecAsync($"CREATE DATABASE {_file.Database}")).IsOk).Should().BeTrue();
+        _file.Restart();
+
+        RequireRefusal("*is gone or empty*delete the marker*");
+
+        File.Delete(_file.Path);
+        _file.Run($"{Seed}; {Rows}").Should().Be("old");
+    }
+
+    [Fact]
+    public void Marker_of_another_database_is_refused()
+    {
+        _file.Run(Seed);
+        DistDbSqlite.Replicate(_file.Path, $"{_file.ConnectionString};Database=main");
+
+        RequireRefusal($"*stands for the database \"{_file.Database}\", not for \"main\"*");
+    }
+
+    [Fact]
+    public async Task Node_in_the_process_imports_and_copies()
+    {
+        await using var node = await DistDbNode.StartTemporaryAsync();
+        await using var source = node.CreateDataSource("main");
+        CreateFile();
+        DistDbSqlite.Replicate(_file.Path, source);
+
+        _file.Run($"{Insert}; VACUUM INTO '{_file.Folder}/copy.db'");
+
+        Run($"{_file.Folder}/copy.db", $"SELECT ({Rows}) || ' in ' || group_concat(name) FROM sqlite_master").Should().Be("old,new in t");
+    }
+
+    private void CreateFile(string sql = Seed)
+    {
+        Run(_file.PlainPath, sql);
+        File.Copy(_file.PlainPath, _file.Path, overwrite: true);
+    }
+
+    private void RequireRefusal(string message) =>
+        _file.Invoking(file => file.Open()).Should().Throw<SqliteException>().WithMessage(message);
+
+    private sealed class UploadHandler(Func<Func<Task<HttpResponseMessage>>, Task<HttpResponseMessage>> onUpload)
+        : DelegatingHandler(new SocketsHttpHandler())
+    {
+        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
+            request.Content is null
+                ? base.SendAsync(request, cancellationToken)
+                : onUpload(() => base.SendAsync(request, cancellationToken));
+    }
+}
