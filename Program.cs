@@ -9,6 +9,7 @@ using DistDb.Tools.Bench;
 using DistDb.Tools.Launcher;
 using DistDb.Tools.Migrate;
 using DistDb.Tools.NodeCommands;
+using DistDb.Tools.Run;
 using DistDb.Tools.Shell;
 using DistDb.Tools.ShowAll;
 
@@ -51,6 +52,7 @@ internal static class Program
 
         root.Add(ClusterTool.Create());
         root.Add(InitTool.Create());
+        root.Add(RunTool.Create());
         root.Add(ShellTool.Create());
         root.Add(MigrateTool.Create());
         root.Add(StatusTool.Create());

@@ -10,6 +10,9 @@ internal static class EnvironmentFile
     private const string Name = ".env";
     private const string FileSuffix = "_FILE";
 
+    /// <summary>The names of the variables that came from the file.</summary>
+    public static List<string> Loaded { get; } = [];
+
     /// <summary>Adds its variables to the environment of this process, if the file exists.</summary>
     /// <exception cref="ToolException">It cannot be read, or another user controls it.</exception>
     public static void Load()
@@ -34,6 +37,7 @@ internal static class EnvironmentFile
             foreach (var (name, value) in DotNetEnv.Env.NoEnvVars().NoClobber().Load().Where(pair => !IsOverridden(pair.Key)).ToList())
             {
                 Environment.SetEnvironmentVariable(name, value);
+                Loaded.Add(name);
             }
         }
         catch (Exception e) when (e is not ToolException)

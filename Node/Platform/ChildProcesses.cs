@@ -6,6 +6,8 @@ namespace DistDb.Node.Platform;
 /// <summary>What a shell does for the programs that it starts, and <see cref="Process"/> does not.</summary>
 internal static partial class ChildProcesses
 {
+    private const int Terminate = 15;
+
     /// <summary>
     /// Finds a program like a shell. <see cref="Process"/> would prefer the working folder to <c>PATH</c>, and miss scripts such as
     /// <c>npm.cmd</c> on Windows.
@@ -25,14 +27,37 @@ internal static partial class ChildProcesses
     /// <summary>
     /// Sends SIGTERM. Does nothing on Windows, which has no such signal; there, a child receives its parent's Ctrl-C from their console.
     /// </summary>
-    public static void RequestStop(Process child)
+    public static void RequestStop(Process child) => Send(child, Terminate);
+
+    /// <summary>
+    /// Passes signals on to a child instead of acting on them, until the results are disposed. A child in the same terminal gets Ctrl-C by
+    /// itself, and many programs take a second one as the order to stop without cleaning up.
+    /// </summary>
+    /// <param name="child">Starts the child. A signal during that waits for it; otherwise it would end only this process.</param>
+    public static List<PosixSignalRegistration> ForwardSignals(Lazy<Process> child)
     {
-        const int Terminate = 15;
-        if (!OperatingSystem.IsWindows() && !child.HasExited)
-        {
-            // Fails if the child has just exited, or belongs to another user. The caller waits for the exit anyway.
-            _ = SendSignal(child.Id, Terminate);
-        }
+        List<(PosixSignal Name, int Number)> signals =
+        [
+            (PosixSignal.SIGHUP, 1),
+            (PosixSignal.SIGINT, 2),
+            (PosixSignal.SIGQUIT, 3),
+            (PosixSignal.SIGTERM, Terminate),
+        ];
+
+        // SIGUSR1 and SIGUSR2.
+        int[] others =
+            OperatingSystem.IsLinux() ? [10, 12]
+            : OperatingSystem.IsMacOS() ? [30, 31]
+            : [];
+        signals.AddRange(others.Select(number => ((PosixSignal)number, number)));
+        return signals.ConvertAll(signal => PosixSignalRegistration.Create(signal.Name, context =>
+            {
+                context.Cancel = true;
+                if (signal.Name is not (PosixSignal.SIGINT or PosixSignal.SIGQUIT) || !IsInForeground())
+                {
+                    Send(child.Value, signal.Number);
+                }
+            }));
     }
 
     /// <summary>
@@ -48,6 +73,19 @@ internal static partial class ChildProcesses
         }
     }
 
+    private static void Send(Process child, int signal)
+    {
+        if (!OperatingSystem.IsWindows() && !child.HasExited)
+        {
+            // Fails if the child has just exited, or belongs to another user. The caller waits for the exit anyway.
+            _ = SendSignal(child.Id, signal);
+        }
+    }
+
+    /// <summary>Whether one of the standard streams is a terminal that sends its signals to this process group.</summary>
+    private static bool IsInForeground() =>
+        OperatingSystem.IsWindows() || Enumerable.Range(0, 3).Select(GetForegroundGroup).Contains(GetProcessGroup());
+
     private static string[] ReadList(string variable) =>
         (Environment.GetEnvironmentVariable(variable) ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
 
@@ -59,4 +97,10 @@ internal static partial class ChildProcesses
 
     [LibraryImport("libc", EntryPoint = "setpgid")]
     private static partial int SetProcessGroup(int process, int group);
+
+    [LibraryImport("libc", EntryPoint = "getpgrp")]
+    private static partial int GetProcessGroup();
+
+    [LibraryImport("libc", EntryPoint = "tcgetpgrp")]
+    private static partial int GetForegroundGroup(int descriptor);
 }

@@ -69,7 +69,7 @@ internal sealed class ConnectionOptions
     /// <param name="hasTable">Whether the output is a single table, so that <c>--csv</c> is available.</param>
     public void AddTo(Command command, bool hasTable = false)
     {
-        command.Add("Connection", [_url, _host, _basePort, _ca, _tokenFile, _timeout]);
+        AddWithoutFormatTo(command);
         command.Add(_json);
         if (hasTable)
         {
@@ -83,6 +83,12 @@ internal sealed class ConnectionOptions
             });
         }
     }
+
+    /// <summary>Adds the options to a command that has no output of its own.</summary>
+    public void AddWithoutFormatTo(Command command) => command.Add("Connection", [_url, _host, _basePort, _ca, _tokenFile, _timeout]);
+
+    /// <summary>The full path of the file with the CAs; null without one.</summary>
+    public string? ReadCaPath(ParseResult parsed) => parsed.GetValue(_ca) is { Length: > 0 } file ? Path.GetFullPath(file) : null;
 
     public ConnectionSettings Read(ParseResult parsed) =>
         new(

@@ -29,7 +29,7 @@ public sealed class PragmaTests : IDisposable
     {
         string[] unavailable = ["query_only", "temp_store_directory"];
         var pragmas = _db.Rows("PRAGMA pragma_list").Rows.Select(row => row[0].Text).ToList();
-        pragmas.Where(name => PragmaRules.UseOf(name) == PragmaUse.None).Should().BeSubsetOf(unavailable);
+        pragmas.Where(name => KnownPragmas.UseOf(name) == PragmaUse.None).Should().BeSubsetOf(unavailable);
         pragmas.Should().Contain(unavailable);
     }
 

@@ -1,0 +1,184 @@
+using System.CommandLine;
+using System.ComponentModel;
+using System.Data.Common;
+using System.Diagnostics;
+using DistDb.Data;
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Platform;
+using DistDb.Tools.Client;
+
+namespace DistDb.Tools.Run;
+
+/// <summary><c>distdb run</c>: starts a compiled .NET application, whose SQLite files then mean databases of a cluster (ADR 51).</summary>
+internal sealed class RunTool
+{
+    private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(500);
+
+    private readonly ConnectionOptions _connection = new();
+
+    private readonly Argument<string[]> _program = new("program")
+    {
+        Description = "The program and its arguments, after --",
+        Arity = ArgumentArity.ZeroOrMore,
+    };
+
+    private readonly Option<string[]> _files = new("--file")
+    {
+        Description = "Path of a SQLite file; or its name, for the first file with that name that is opened. Repeat it for more files",
+        HelpName = "file",
+    };
+
+    private readonly Option<string[]> _databases = new("--database")
+    {
+        Description = "Database for each --file, in the same order",
+        HelpName = "name",
+    };
+
+    private readonly Option<string?> _keywords = new("--keywords")
+    {
+        Description = "More keywords for the connection string, such as \"Command Timeout=120\"",
+        HelpName = "text",
+    };
+
+    private readonly Option<string?> _extract = new("--extract")
+    {
+        Description = "Only write the startup hook into this folder, and print its path, to start programs without distdb",
+        HelpName = "folder",
+    };
+
+    public static Command Create()
+    {
+        var tool = new RunTool();
+        var command = new Command(
+            "run",
+            """
+            Run a .NET application with its SQLite files in the cluster
+
+            An existing file is imported into an empty database, and renamed. Signals and the exit code are passed on.
+
+            Example:
+              distdb run --file app.db --database app -- dotnet App.dll
+            """
+        )
+        {
+            tool._program,
+            tool._files,
+            tool._databases,
+            tool._keywords,
+            tool._extract,
+        };
+        tool._connection.AddWithoutFormatTo(command);
+        command.SetTool(tool.RunAsync);
+        return command;
+    }
+
+    private async Task<int> RunAsync(ParseResult parsed, CancellationToken cancellation)
+    {
+        var (console, words) = (parsed.InvocationConfiguration, parsed.GetValue(_program)!);
+        try
+        {
+            switch (parsed.GetValue(_extract), words)
+            {
+                case ({ Length: > 0 } folder, []):
+                    await console.Output.WriteLineAsync(HookFiles.Extract(folder));
+                    return ExitCode.Success;
+                case (null, [[not '-', ..] name, .. var arguments]):
+                    var path = ChildProcesses.FindProgram(name, Environment.CurrentDirectory)
+                        ?? throw WrongUsage($"\"{name}\" was not found, or is not executable.");
+                    var routes = await CreateRoutesAsync(parsed, cancellation);
+                    cancellation.ThrowIfCancellationRequested();
+                    return await HookedProgram.RunAsync(new ProcessStartInfo(path, arguments), routes, console.Error);
+                case (_, [['-', ..] option, ..]):
+                    throw WrongUsage($"The option \"{option}\" is unknown.");
+                default:
+                    throw WrongUsage("Name either a program after --, or a folder with --extract.");
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or Win32Exception)
+        {
+            throw new ToolException($"Nothing was started: {e.Message}", ExitCode.Failure);
+        }
+    }
+
+    private static ToolException WrongUsage(string problem) =>
+        new($"{problem} Nothing was started; see: distdb run --help", ExitCode.WrongUsage);
+
+    private async Task<List<string>> CreateRoutesAsync(ParseResult parsed, CancellationToken cancellation)
+    {
+        var (files, databases) = (parsed.GetValue(_files)!, parsed.GetValue(_databases)!);
+
+        // The program, or a child of it, may have another working folder.
+        files = Array.ConvertAll(files, file => Path.GetFileName(file) == file ? file : Path.GetFullPath(file));
+        int[] counts = [files.Except([""]).Count(), databases.Length, databases.Distinct(StringComparer.OrdinalIgnoreCase).Count()];
+        if (files is [] || counts.Any(count => count != files.Length))
+        {
+            throw WrongUsage("Name each SQLite file once with --file, and give each its own --database.");
+        }
+
+        if (Array.Find(databases, name => !DatabaseName.TryParse(name, out _)) is { } invalid)
+        {
+            throw WrongUsage($"\"{invalid}\" is not a valid database name: {DatabaseName.Rule}.");
+        }
+
+        var (settings, keywords) = (_connection.Read(parsed), ReadKeywords(parsed));
+        var (nodes, clusterId) = await WaitForClusterAsync(settings, parsed.InvocationConfiguration.Error, cancellation);
+        keywords.Servers = string.Join(',', nodes.Select(node => node.GetLeftPart(UriPartial.Authority)));
+        (keywords.Token, keywords.Ca) = (settings.Token, _connection.ReadCaPath(parsed));
+        return [.. files.Zip(databases, RouteOf)];
+
+        string RouteOf(string file, string database) =>
+            new DbConnectionStringBuilder
+            {
+                ConnectionString = keywords.ConnectionString,
+                [nameof(keywords.Database)] = database,
+                [HookVariables.FileKeyword] = file,
+                [HookVariables.ClusterKeyword] = clusterId.ToString(),
+            }.ConnectionString;
+    }
+
+    private DistDbConnectionStringBuilder ReadKeywords(ParseResult parsed)
+    {
+        try
+        {
+            var keywords = new DistDbConnectionStringBuilder(parsed.GetValue(_keywords));
+            return Array.Find(["Servers", "Database", "Token", "Ca"], keywords.ShouldSerialize) is { } own
+                ? throw WrongUsage($"--keywords cannot have {own}, because that has its own option.")
+                : keywords;
+        }
+        catch (ArgumentException e)
+        {
+            throw WrongUsage(e.Message);
+        }
+    }
+
+    /// <summary>
+    /// Finds all nodes, so that the program outlives the one in <c>--url</c>. It waits until the timeout, because an application often
+    /// starts together with its cluster.
+    /// </summary>
+    private static async Task<(IReadOnlyList<Uri> Nodes, Guid ClusterId)> WaitForClusterAsync(
+        ConnectionSettings settings,
+        TextWriter error,
+        CancellationToken cancellation
+    )
+    {
+        var started = Stopwatch.GetTimestamp();
+        for (var isFirst = true; ; isFirst = false)
+        {
+            try
+            {
+                using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+                var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
+                await cluster.LearnAsync(cancellation);
+                return status.ClusterId is { } id && id != Guid.Empty
+                    ? (cluster.Nodes, id)
+                    : throw new NodeFailure(cluster.Current, ErrorCodes.NotReady, "The nodes have not formed a cluster yet.");
+            }
+            catch (NodeFailure e) when (e.IsRetryable && Stopwatch.GetElapsedTime(started) < settings.Timeout)
+            {
+                await (isFirst ? error.WriteLineAsync($"distdb: Waiting for the cluster. {e.Message}") : Task.CompletedTask);
+                await Task.Delay(_retryPause, cancellation);
+            }
+        }
+    }
+}

@@ -1,0 +1,162 @@
+using DistDb.Tests.Support;
+using DistDb.Tools;
+using Microsoft.Data.Sqlite;
+
+namespace DistDb.Tests.System.Sqlite;
+
+/// <summary><c>distdb run</c> with real processes. The suite applications runs other people's programs with it.</summary>
+public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedCluster>, IDisposable
+{
+    private const string Seed = "CREATE TABLE t (a); INSERT INTO t VALUES (1)";
+    private const string Count = "INSERT INTO t VALUES (1); SELECT count(*) FROM t";
+
+    private static readonly string _application = $"dotnet '{typeof(Program).Assembly.Location}' application";
+
+    private readonly string _folder = Directory.CreateTempSubdirectory("distdb-run-test-").FullName;
+
+    public void Dispose() => Directory.Delete(_folder, recursive: true);
+
+    [Fact]
+    public async Task Documented_commands_lead_from_a_file_to_the_cluster_and_back()
+    {
+        ReplicatedFile.Run($"{_folder}/app.db", Seed);
+        var blocks = Markdown
+            .CodeBlocks("sh", Repository.Read("docs/clients/existing-applications.md"))
+            .Where(block => block.Contains("App.dll"))
+            .ToList();
+
+        blocks.Should().HaveCount(3);
+        foreach (var (index, block) in blocks.Index())
+        {
+            var local = shared.Cluster.Nodes.Aggregate(block, (text, node) =>
+                text.Replace($"localhost:808{node.Id}", node.Address.Authority)
+            );
+            var output = await RunAsync(ExitCode.Success, local.Replace("dotnet App.dll", $"{_application} app.db '{Count}'"));
+            output.Should().Contain($"app.db: {index + 2}");
+            output.Contains("are no backups").Should().Be(index < 2);
+        }
+    }
+
+    [Fact]
+    public async Task Instances_that_start_at_once_import_once_and_a_start_without_the_hook_fails()
+    {
+        ReplicatedFile.Run($"{_folder}/a.db", Seed);
+        File.Copy($"{_folder}/a.db", $"{_folder}/b.db");
+
+        var outputs = await Task.WhenAll(
+            "aab".Select(name =>
+                RunAsync(ExitCode.Success, $"distdb run --file {name}.db --database once -- {_application} {name}.db '{Count}'")
+            )
+        );
+
+        outputs.Should().ContainSingle(output => output.Contains("Imported")).And.Contain(output => output.Contains(".db: 4"));
+        (await RunAsync(ExitCode.Failure, $"{_application} a.db '{Count}'")).Should().Contain("file is not a database");
+        await RunAsync(ExitCode.Success, $"distdb run --file ./new.db --database once -- {_application}; grep marker new.db");
+    }
+
+    [Fact]
+    public async Task Several_files_work_with_tokens_and_TLS_and_without_the_given_node()
+    {
+        using var authority = new TestAuthority();
+        authority.Issue("127.0.0.1");
+        await using var cluster = ProcessCluster.Create(
+            2,
+            _ => [.. authority.Options, "--slow-elections"],
+            _ => new Dictionary<string, string> { ["DISTDB_TOKEN"] = GuardedCluster.Admin },
+            authority.Trust
+        );
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        cluster.Master.Authenticate(GuardedCluster.Admin);
+        ReplicatedFile.Run($"{_folder}/a.db", Seed);
+        var run =
+            $"distdb run --url {cluster.Master.Address} --ca '{authority.CaPath}' --file a.db --database a --file b.db --database b --";
+        await RunAsync(ExitCode.Success, $"DISTDB_TOKEN={GuardedCluster.Admin} {run} {_application} a.db '{Count}' b.db '{Seed}'");
+        var created = await cluster.Master.PostAsync("/tokens", """{"name":"app","role":"write","databases":["a","b"]}""");
+        var token = created.Json.GetProperty("token").GetString();
+        foreach (var node in cluster.Nodes)
+        {
+            node.Authenticate(token);
+            await cluster.WaitUntilAsync("the token is valid, but not for other databases", async () =>
+                (await node.GetAsync("/backup/main")).Code == "forbidden"
+            );
+        }
+
+        var running = RunAsync(
+            ExitCode.Success,
+            $"""
+            DISTDB_TOKEN={token} {run} bash -c 'touch started; while [[ -e started ]]; do sleep 0.1; done; "$@"' - \
+              {_application} b.db '{Count}' a.db "VACUUM INTO 'copy.db'" copy.db '{Count}'
+            """
+        );
+        await cluster.WaitUntilAsync("the program has started", () => running.IsCompleted || File.Exists($"{_folder}/started"));
+        cluster.Master.Kill();
+        File.Delete($"{_folder}/started");
+
+        (await running).Should().Contain("b.db: 2").And.Contain("copy.db: 3").And.Contain("copy.db is a local file, and NOT replicated");
+    }
+
+    [Theory]
+    [InlineData("TERM")]
+    [InlineData("HUP")]
+    [InlineData("USR1")]
+    public Task Signal_reaches_the_program_and_its_exit_code_is_passed_on(string signal) =>
+        RunAsync(
+            42,
+            "env --default-signal distdb run --file a.db --database a -- "
+                + $"bash -c 'trap \"exit 42\" {signal}; kill -{signal} $PPID; for i in $(seq 600); do sleep 0.1; done'"
+        );
+
+    [Fact]
+    public async Task Program_without_the_hook_is_reported_and_gets_only_its_own_arguments_and_variables()
+    {
+        await File.WriteAllTextAsync($"{_folder}/.env", "SECRET=of-the-cluster");
+
+        var output = await RunAsync(
+            ExitCode.Failure,
+            """distdb run --file a.db --database a -- sh -c 'echo "[$SECRET$*]"' - --help @x '' -- --url"""
+        );
+
+        output.Should().Contain("[--help @x  -- --url]").And.Contain("ended without loading DistDb, so its files were NOT replicated");
+    }
+
+    [Theory]
+    [InlineData("--file a.db --database a", "Name either a program")]
+    [InlineData("--file a.db -- true", "its own --database")]
+    [InlineData("--file a.db --file b.db --database a --database A -- true", "its own --database")]
+    [InlineData("--file a.db --database a/b -- true", "not a valid database name")]
+    [InlineData("--fiel a.db --database a -- true", "\"--fiel\" is unknown")]
+    [InlineData("--file a.db --database a -- no-such-program", "was not found")]
+    [InlineData("--file a.db --database a --keywords Token=x -- true", "its own option")]
+    public async Task Wrong_usage_starts_nothing(string arguments, string message) =>
+        (await RunAsync(ExitCode.WrongUsage, $"distdb run {arguments}")).Should().Contain(message);
+
+    /// <summary>The entry point of an application that knows nothing of DistDb.</summary>
+    /// <param name="arguments">Pairs of a file and its statements.</param>
+    internal static int RunApplication(string[] arguments)
+    {
+        try
+        {
+            SQLitePCL.raw.SetProvider(new SQLitePCL.SQLite3Provider_e_sqlite3());
+            arguments.Chunk(2).ToList().ForEach(pair => Console.WriteLine($"{pair[0]}: {ReplicatedFile.Run(pair[0], pair[1])}"));
+            return ExitCode.Success;
+        }
+        catch (SqliteException e)
+        {
+            Console.WriteLine(e.Message);
+            return ExitCode.Failure;
+        }
+    }
+
+    private async Task<string> RunAsync(int expected, string script)
+    {
+        var (exitCode, output) = await BashCommand.RunAsync(
+            _folder,
+            $"set -e; {script}",
+            ("DISTDB_URL", $"{shared.Cluster[1].Address}"),
+            ("XDG_DATA_HOME", _folder)
+        );
+        exitCode.Should().Be(expected, "{0}", output);
+        return output;
+    }
+}
