@@ -1,22 +1,8 @@
-using DistDb.Sqlite;
-
 /// <summary>What all .NET applications of this suite have in common; see run.mjs.</summary>
 internal static class Items
 {
     /// <summary>The application's SQLite file.</summary>
     public static string File { get; } = Environment.GetEnvironmentVariable("APP_FILE")!;
-
-    /// <summary>The addresses of the nodes; null if the application is the control, and uses its file.</summary>
-    public static string? Servers { get; } = Environment.GetEnvironmentVariable("APP_SERVERS");
-
-    /// <summary>The one added line.</summary>
-    public static void Replicate()
-    {
-        if (Servers is not null)
-        {
-            DistDbSqlite.Replicate(File, $"Servers={Servers}");
-        }
-    }
 
     /// <summary>Adds the routes that store an item, and that return those of some names which are stored, once for each copy.</summary>
     public static void MapItems(this WebApplication app, Func<string, Task> add, Func<string[], IEnumerable<string?>> find)

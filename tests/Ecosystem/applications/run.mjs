@@ -1,37 +1,39 @@
 // Runs two instances of an application while clients store items: first on a plain file, then on three nodes with default settings, whose
-// leader is killed. An application has two routes: POST /items/NAME stores an item, and POST /find returns which of some names are stored.
+// leader is killed. The cluster gets the file that the killed instances have left. At last, they start again while the master is down.
 // Usage: node run.mjs APPLICATION DISTDB FOLDER FIRST_PORT
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, openSync } from 'node:fs';
+import { copyFileSync, mkdirSync, openSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { applicationOf } from './applications.mjs';
 
 const [name, distdb, work, basePort] = process.argv.slice(2);
+const application = applicationOf(name, join(work, 'installed'));
+const file = join(work, 'app.db');
 const servers = [0, 1, 2].map(id => `http://127.0.0.1:${Number(basePort) + id}`);
 
 /** The items before the kill, and as many after it. */
 const itemCount = 40;
 
-/** Longer than the clients of DistDb repeat a request. */
-const requestMsMax = 90_000;
+/** The acknowledged items of the earlier runs. */
+let stored = [];
 const running = new Set();
-process.on('exit', () => running.forEach(child => child.kill('SIGKILL')));
-process.on('SIGTERM', () => process.exit(1));
+process.on('exit', () => running.forEach(kill));
+['SIGINT', 'SIGTERM'].forEach(signal => process.on(signal, () => process.exit(1)));
 
 function start(folder, command, args, env = {}) {
   mkdirSync(join(folder, 'wwwroot', 'media'), { recursive: true });
   const log = openSync(join(folder, 'log'), 'a');
-  const child = spawn(command, args, { cwd: folder, env: { ...process.env, ...env }, stdio: ['ignore', log, log] });
+  const child = spawn(command, args, { cwd: folder, env: { ...process.env, ...env }, stdio: ['ignore', log, log], detached: true });
   running.add(child);
   return child.on('exit', () => running.delete(child));
 }
 
-const kill = child => child.kill('SIGKILL') && once(child, 'exit');
-const headers = { 'content-type': 'application/json' };
-const post = (url, body) => fetch(url, { method: 'POST', headers, body: JSON.stringify(body), signal: AbortSignal.timeout(requestMsMax) });
+/** Kills the whole group, because "distdb run" cannot pass SIGKILL on. */
+const kill = child => process.kill(-child.pid, 'SIGKILL') && once(child, 'exit');
 const isOk = request => request.then(response => response.ok).catch(() => false);
 
 async function until(what, isTrue) {
@@ -43,17 +45,24 @@ async function until(what, isTrue) {
 const startNode = id =>
   start(join(work, `node-${id}`), distdb, [...(id === 0 ? ['master'] : ['node', id]), 2, '--base-port', basePort, '--data', '../data']);
 
-async function startInstance(folder, number, env) {
+async function findPort() {
   const probe = createServer().listen(0, '127.0.0.1');
   await once(probe, 'listening');
-  const url = `http://127.0.0.1:${probe.address().port}`;
+  const { port } = probe.address();
   await once(probe.close(), 'close');
-  const [command, program] = name === 'payload' ? ['node', 'application.mjs'] : ['dotnet', 'bin/Debug/net10.0/application.dll'];
-  const child = start(join(folder, `instance-${number}`), command, [join(import.meta.dirname, name, program)], {
+  return port;
+}
+
+async function startInstance(folder, number, env) {
+  const instance = { url: `http://127.0.0.1:${await findPort()}`, port: await findPort(), file };
+  const launcher = [distdb, 'run', '--url', servers[1], '--file', file, '--database', 'app', '--'];
+  const [command, ...args] = [...(env.APP_SERVERS && !application.connects ? launcher : []), ...application.command(instance)];
+  const child = start(join(folder, `instance-${number}`), command, args, {
     ...env,
-    APP_FILE: join(folder, 'app.db'),
+    XDG_DATA_HOME: work,
+    APP_FILE: file,
     APP_INSTANCE: number,
-    ASPNETCORE_URLS: url,
+    ASPNETCORE_URLS: instance.url,
     // Umbraco reports to its makers. Nothing listens at this proxy, so no request leaves the machine.
     ALL_PROXY: 'http://127.0.0.1:2',
     HTTP_PROXY: 'http://127.0.0.1:2',
@@ -62,9 +71,9 @@ async function startInstance(folder, number, env) {
   });
   await until(`instance ${number} answers`, () => {
     assert.ok(running.has(child), `Instance ${number} has ended.`);
-    return isOk(post(`${url}/find`, []));
+    return application.find(instance, []).catch(() => false);
   });
-  return { url, child };
+  return { ...instance, child };
 }
 
 /** Stores items through both instances, checks them, and returns the requests that have failed. */
@@ -76,9 +85,9 @@ async function run(title, clientCount, env, disturb) {
   let isOver = false;
   const clients = Array.from({ length: clientCount }, async () => {
     while (!isOver) {
-      const request = { name: `item-${requests.length}`, begun: performance.now() };
-      const { url } = instances[requests.push(request) % instances.length];
-      request.isOk = await isOk(post(`${url}/items/${request.name}`));
+      const request = { name: `${title.replaceAll(' ', '-')}-${requests.length}`, begun: performance.now() };
+      const instance = instances[requests.push(request) % instances.length];
+      request.isOk = await application.add(instance, request.name).catch(() => false);
       request.ended = performance.now();
       await sleep(50);
     }
@@ -90,13 +99,12 @@ async function run(title, clientCount, env, disturb) {
   isOver = true;
   await Promise.all(clients);
 
-  for (const { url } of instances) {
+  stored.push(...acknowledged());
+  for (const instance of instances) {
     let found;
-    await until(`${url} finds every acknowledged item`, async () => {
-      const response = await post(`${url}/find`, acknowledged());
-      assert.ok(response.ok, `${url} cannot list its items.`);
-      found = await response.json();
-      return acknowledged().every(item => found.includes(item));
+    await until(`${instance.url} finds every acknowledged item`, async () => {
+      found = await application.find(instance, stored);
+      return stored.every(item => found.includes(item));
     });
     assert.equal(found.length, new Set(found).size, 'No item is stored twice.');
   }
@@ -108,9 +116,15 @@ async function run(title, clientCount, env, disturb) {
   return failed;
 }
 
+if (application.seed) {
+  copyFileSync(application.seed, file);
+}
+
 // The control shows that the application and this script work. It is no test of SQLite's locks between processes, so it has one client.
 assert.deepEqual(await run('file', 1, {}), [], 'No request fails on a file.');
 
+// Over HTTP, the file is not imported, and each schema statement needs the master.
+stored = application.usesHttp ? [] : stored;
 const nodes = [0, 1, 2].map(startNode);
 await until('the nodes are ready', async () => (await Promise.all(servers.map(url => isOk(fetch(`${url}/health/ready`))))).every(Boolean));
 let killedAt;
@@ -131,4 +145,11 @@ assert.deepEqual(
   [],
   'Only requests that were open at the kill may fail.',
 );
-await Promise.all(nodes.map(kill));
+
+if (!application.usesHttp) {
+  await until('node 0 is back', () => isOk(fetch(`${servers[0]}/health/ready`)));
+  await kill(nodes[0]);
+  assert.deepEqual(await run('cluster without its master', 1, { APP_SERVERS: servers.join(',') }), [], 'The start needs no master.');
+}
+
+await Promise.all([...running].map(kill));

@@ -2,14 +2,6 @@
 using Microsoft.Extensions.Caching.Distributed;
 using NeoSmart.Caching.Sqlite;
 
-Items.Replicate();
-
-// Without a file, the package creates its tables without looking whether another instance has done so.
-if (Items.Servers is not null)
-{
-    File.AppendAllText(Items.File, "");
-}
-
 var builder = WebApplication.CreateBuilder(args);
 builder.Services.AddSqliteCache(Items.File, new SQLitePCL.SQLite3Provider_e_sqlite3());
 var app = builder.Build();

@@ -2,7 +2,12 @@
 using Hangfire;
 using Hangfire.Storage.SQLite;
 
-Items.Replicate();
+// This application has the added line instead of "distdb run".
+if (Environment.GetEnvironmentVariable("APP_SERVERS") is { } servers)
+{
+    DistDb.Sqlite.DistDbSqlite.Replicate(Items.File, $"Servers={servers}");
+}
+
 GlobalConfiguration.Configuration.UseColouredConsoleLogProvider().UseSQLiteStorage(Items.File);
 using var server = new BackgroundJobServer();
 var app = WebApplication.Create(args);

@@ -4,7 +4,6 @@ using Umbraco.Cms.Core.Services;
 using Umbraco.Cms.Core.Strings;
 using static Umbraco.Cms.Core.Constants.Security;
 
-Items.Replicate();
 var builder = WebApplication.CreateBuilder(args);
 builder.Configuration.AddInMemoryCollection(
     new Dictionary<string, string?>

@@ -3,7 +3,6 @@ using Microsoft.Data.Sqlite;
 using Wolverine;
 using Wolverine.Sqlite;
 
-Items.Replicate();
 var builder = WebApplication.CreateBuilder(args);
 builder.Host.UseWolverine(options =>
 {
