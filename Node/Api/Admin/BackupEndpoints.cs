@@ -85,7 +85,7 @@ internal sealed class BackupEndpoints(
         {
             var (name, isStrong) = (ReadName(database), IsStrong(context.Request));
             ClientAccess.Of(context).Require(name);
-            var (made, failure) = await backupMaker.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted);
+            var (made, failure) = await MakeAsync();
             if (failure is not null || made.Count == 0)
             {
                 return Problem.ToResult(failure ?? DatabaseSet.NoSuchDatabase(name.Value));
@@ -97,6 +97,13 @@ internal sealed class BackupEndpoints(
             Describe(context.Response, SqliteType, BackupName.OfDatabase(made[0]), made[0].Index);
             await SendAsync(context, path);
             return Results.Empty;
+
+            // All applications have one share together, which leaves a place for the operator. A slow download does not keep it.
+            async Task<(IReadOnlyList<BackupDescription>, Failure?)> MakeAsync()
+            {
+                using Gate.Slot? slot = ClientAccess.Of(context).Share is null ? null : gates.Transfers.Enter("applications");
+                return await backupMaker.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted);
+            }
         });
 
     private Task<IResult> GetAllAsync(HttpContext context) => TransferAsync(context, async folder =>
@@ -400,8 +407,7 @@ internal sealed class BackupEndpoints(
     /// <summary>Runs a handler with its own temporary folder. Only a few run at the same time.</summary>
     public async Task<IResult> TransferAsync(HttpContext context, Func<string, Task<IResult>> handle)
     {
-        // All applications have one share together, so that their downloads leave a place for the operator.
-        using var slot = gates.Transfers.Enter(ClientAccess.Of(context).Share is null ? null : "applications");
+        using var slot = (ClientAccess.Of(context).Share is null ? gates.Transfers : gates.Downloads).Enter(context);
         var folder = Path.Combine(transferFolder.Path, Guid.NewGuid().ToString("n"));
         try
         {

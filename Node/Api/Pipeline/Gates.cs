@@ -33,6 +33,10 @@ internal sealed class Gates(int requestsMax)
                 + "Nothing was done; try again later, or back up from another node."
         );
 
+    /// <summary>Backups for tokens without the role admin, until their last byte. Each keeps its file on the disk.</summary>
+    public Gate Downloads { get; } =
+        new(5, $"This node has reached its limit of 5 downloads, {SharedLimit.OrShare}. Nothing was done; try again later.");
+
     /// <summary>Clients that follow changes. Each has a connection, and needs memory while it receives changes.</summary>
     public Gate Subscribers { get; } =
         new(

@@ -22,6 +22,7 @@ internal sealed class ReadPool : IDisposable
 
     // Statements that are only compiled have their own connections. Otherwise slow queries would delay writes, which begin here.
     private readonly SemaphoreSlim _freeToCompile;
+    private readonly SharedLimit _slowReaders;
     private readonly ConcurrentBag<DatabaseReader> _idle = [];
     private readonly Lock _watchLock = new();
     private readonly CancellationTokenSource _dropped = new();
@@ -46,6 +47,7 @@ internal sealed class ReadPool : IDisposable
         _options = options;
         _runtime = DiskAccount.RuntimeOf(path);
         _free = new(options.ReaderCount);
+        _slowReaders = new(options.ReaderCount / 2);
         _freeToCompile = new(options.ReaderCount);
     }
 
@@ -344,6 +346,7 @@ internal sealed class ReadPool : IDisposable
                         outdated
                     );
                     rest.Threads = (_options.QueryThreads, limits.Memory?.Share ?? _path);
+                    rest.SlowReaders = _slowReaders;
                     isLent = true;
                     break;
                 case ReadOutcome.Failed:

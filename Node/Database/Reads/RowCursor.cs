@@ -31,6 +31,7 @@ internal sealed class RowCursor : IDisposable
     private Func<Failure>? _closingFailure;
     private Action? _giveBack;
     private TimeSpan _limit;
+    private bool _isSlow;
 
     // The timestamp from which the limit counts. Each wait for the client moves it forward.
     private long _countedFrom;
@@ -54,6 +55,9 @@ internal sealed class RowCursor : IDisposable
     /// <summary>The threads for its batches, and its share of them.</summary>
     internal (ReaderThreads All, string Share) Threads { get; set; }
 
+    /// <summary>The connections of its pool that may exceed their time limit. The others must become free for new queries.</summary>
+    internal SharedLimit? SlowReaders { get; set; }
+
     /// <summary>Waits until the caller may use its thread for <see cref="Next"/>. No thread is counted while the client reads.</summary>
     /// <returns>Null if the cursor was stopped; then <see cref="Next"/> only returns the reason.</returns>
     public async ValueTask<ReaderThreads.Slot?> EnterAsync()
@@ -75,6 +79,13 @@ internal sealed class RowCursor : IDisposable
     /// <exception cref="OperationCanceledException">The cursor was stopped.</exception>
     public async Task WaitForClientAsync(Task progress)
     {
+        _isSlow = _isSlow || SlowReaders!.TryTake(share: null);
+        if (!_isSlow)
+        {
+            await progress.WaitAsync(Stopped);
+            return;
+        }
+
         var (time, pausedAt) = (_runtime!.Time, _runtime.Time.GetTimestamp());
         var left = _limit - time.GetElapsedTime(_countedFrom, pausedAt);
         _timeout!.CancelAfter(_limit);
@@ -108,6 +119,7 @@ internal sealed class RowCursor : IDisposable
         {
             _giveBack = null;
             _reader.End(_statement);
+            SlowReaders?.GiveBack(share: null, _isSlow ? 1 : 0);
             giveBack();
             _stop!.Dispose();
             _timeout!.Dispose();
