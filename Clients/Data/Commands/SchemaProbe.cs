@@ -42,7 +42,8 @@ internal sealed record SchemaProbe(BoundStatement Query, long Unchanged)
         var first = tokens.Take().Text;
         var (schema, name) = tokens.TakeSymbol('.') ? (first, tokens.Take().Text) : (null, first);
         var sql = $"SELECT count(*) FROM sqlite_master WHERE type IN ({types}) AND name = ? COLLATE NOCASE";
-        return IsMain(schema) ? new(new(sql, [SqlValue.From(name)]), creates ? 1 : 0) : null;
+        var isListed = IsMain(schema) && !name.Equals(ImportRecord.View, StringComparison.OrdinalIgnoreCase);
+        return isListed ? new(new(sql, [SqlValue.From(name)]), creates ? 1 : 0) : null;
     }
 
     private static bool IsMain(string? schema) => schema is null || schema.Equals("main", StringComparison.OrdinalIgnoreCase);

@@ -11,9 +11,6 @@ namespace DistDb.Sqlite.Files;
 /// </summary>
 internal static class FileImport
 {
-    /// <summary>Has the digest. Unlike a table, a view is not emptied or reported by applications that go through all tables.</summary>
-    public const string View = "distdb_import";
-
     /// <summary>The wait for a program that is just ending.</summary>
     private const int BusyTimeoutMs = 3000;
 
@@ -100,7 +97,8 @@ internal static class FileImport
     {
         using (var marked = LocalDatabase.Open(copy))
         {
-            marked.Run($"PRAGMA journal_mode = OFF; DROP VIEW IF EXISTS {View}; CREATE VIEW {View} AS SELECT '{digest}' AS sha256");
+            marked.Run($"PRAGMA journal_mode = OFF; DROP VIEW IF EXISTS {ImportRecord.View}");
+            marked.Run($"CREATE VIEW {ImportRecord.View} AS SELECT '{digest}' AS sha256");
         }
 
         try
@@ -110,7 +108,7 @@ internal static class FileImport
         }
         catch (DistDbException e) when (e.Code != DistDbException.Unreachable)
         {
-            if (database.ReadState() != DatabaseState.HasContent)
+            if (database.ReadState() != DatabaseState.HasContent && database.ReadImportedDigest() is null)
             {
                 throw;
             }

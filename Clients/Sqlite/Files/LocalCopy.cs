@@ -1,4 +1,5 @@
 using DistDb.Data;
+using DistDb.Data.Core;
 using static SQLitePCL.raw;
 
 namespace DistDb.Sqlite.Files;
@@ -28,7 +29,7 @@ internal sealed class LocalCopy : IDisposable
             var path = Path.Combine(copy._folder.FullName, "copy.db");
             database.Download(path);
             copy.Database = LocalDatabase.Open(path);
-            copy.Database.Run($"PRAGMA synchronous = OFF; DROP TABLE _distdb_backup; DROP VIEW IF EXISTS {FileImport.View}");
+            copy.Database.Run($"PRAGMA synchronous = OFF; DROP TABLE _distdb_backup; DROP VIEW IF EXISTS {ImportRecord.View}");
             return copy;
         }
         catch (Exception e) when (e is DistDbException or IOException or UnauthorizedAccessException)

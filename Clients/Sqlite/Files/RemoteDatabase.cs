@@ -48,10 +48,18 @@ internal sealed class RemoteDatabase : IDisposable
             : ReadState(DistDbConsistency.Strong);
 
     /// <summary>The digest of the file from which it was imported; null if it has another origin.</summary>
-    public string? ReadImportedDigest() =>
-        Run($"SELECT 1 FROM sqlite_master WHERE name = '{FileImport.View}'") is null
-            ? null
-            : Run($"SELECT * FROM {FileImport.View}") as string;
+    public string? ReadImportedDigest()
+    {
+        try
+        {
+            var exists = Run($"PRAGMA table_info({ImportRecord.View})") is not null;
+            return exists ? Run($"SELECT * FROM {ImportRecord.View}") as string : null;
+        }
+        catch (DistDbException e) when (e.Code == ErrorCodes.NoSuchDatabase)
+        {
+            return null;
+        }
+    }
 
     /// <summary>Throws <c>SQLITE_CANTOPEN</c> unless it exists, or may be and was created.</summary>
     public void Require(bool creates)

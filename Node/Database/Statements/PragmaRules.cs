@@ -68,7 +68,7 @@ internal static class PragmaRules
                 sql = SchemaListing.Databases;
                 return null;
             case PragmaUse.Describe when pragma is { Name: TableList, Argument: null }:
-                sql = $"SELECT * FROM pragma_table_list WHERE {SchemaListing.IsOfUser("name")}";
+                sql = $"SELECT * FROM pragma_table_list WHERE {SchemaListing.IsListed}";
                 return null;
             case PragmaUse.Describe when pragma.Name == Pragma.ResultInfo:
                 return ResultInfo.Describe(connection, pragma.Argument ?? "", ref sql);

@@ -54,6 +54,9 @@ internal static class SchemaListing
         StringComparer.OrdinalIgnoreCase
     );
 
+    /// <summary>An SQL condition for the columns <c>type</c> and <c>name</c>, which is true for the objects that clients see.</summary>
+    public static string IsListed { get; } = $"{IsOfUser("name")} AND (type, name) <> ('view', '{ImportRecord.View}')";
+
     /// <summary>An SQL condition that is true for names of user tables.</summary>
     public static string IsOfUser(string column) =>
         $"substr({column}, 1, {InternalSchema.Prefix.Length}) <> '{InternalSchema.Prefix}' COLLATE NOCASE";
@@ -167,7 +170,7 @@ internal static class SchemaListing
     private static string EquivalentOf(string name) =>
         name switch
         {
-            TableList => $"(SELECT * FROM {name} WHERE {IsOfUser("name")})",
+            TableList => $"(SELECT * FROM {name} WHERE {IsListed})",
             DatabaseList => $"({Databases})",
             _ => SchemaTable.Name,
         };

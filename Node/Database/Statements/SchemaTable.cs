@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Statements;
@@ -21,26 +22,33 @@ internal static unsafe class SchemaTable
     private static readonly byte* _name = (byte*)Marshal.StringToCoTaskMemUTF8(Name);
     private static readonly byte* _declaration = (byte*)
         Marshal.StringToCoTaskMemUTF8("CREATE TABLE x(type TEXT, name TEXT, tbl_name TEXT, rootpage INT, sql TEXT)");
-    private static readonly byte* _query = (byte*)
-        Marshal.StringToCoTaskMemUTF8(
-            "SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_master "
-                + $"WHERE {SchemaListing.IsOfUser("name")} AND {SchemaListing.IsOfUser("tbl_name")}"
-        );
+    private static readonly byte* _query = QueryOf(SchemaListing.IsListed);
+    private static readonly Sqlite3.Module* _module = Create(&Filter);
 
-    private static readonly Sqlite3.Module* _module = Create();
+    // Nodes of version 0.4 list the record of an import, and a write must see the same rows on all nodes.
+    private static readonly byte* _oldQuery = QueryOf(SchemaListing.IsOfUser("name"));
+    private static readonly Sqlite3.Module* _oldModule = Create(&FilterAsOld);
 
-    /// <summary>Registers the module on a connection.</summary>
-    public static void Register(SqliteLibrary library, nint database)
+    /// <summary>Registers or replaces the module on a connection, with the rules of a <see cref="ProtocolVersion"/>.</summary>
+    public static void Register(SqliteLibrary library, nint database, int protocol = ProtocolVersion.Current)
     {
-        var code = library.Api.sqlite3_create_module_v2(database, _name, _module, library.Context, 0);
+        var module = protocol >= ProtocolVersion.RowHashes ? _module : _oldModule;
+        var code = library.Api.sqlite3_create_module_v2(database, _name, module, library.Context, 0);
         if (code != Sqlite3.Ok)
         {
             throw new InvalidOperationException($"SQLite did not register the virtual table {Name} (code {code}).");
         }
     }
 
+    private static byte* QueryOf(string condition) =>
+        (byte*)
+            Marshal.StringToCoTaskMemUTF8(
+                $"SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_master WHERE {condition} AND "
+                    + SchemaListing.IsOfUser("tbl_name")
+            );
+
     /// <summary>Creates the module. SQLite uses it until the process ends.</summary>
-    private static Sqlite3.Module* Create()
+    private static Sqlite3.Module* Create(delegate* unmanaged<Sqlite3.Cursor*, int, byte*, int, nint*, int> filter)
     {
         var module = (Sqlite3.Module*)NativeMemory.AllocZeroed((nuint)sizeof(Sqlite3.Module));
         module->Connect = &Connect;
@@ -49,7 +57,7 @@ internal static unsafe class SchemaTable
         module->Destroy = &Disconnect;
         module->Open = &Open;
         module->Close = &Close;
-        module->Filter = &Filter;
+        module->Filter = filter;
         module->Next = &Next;
         module->Eof = &Eof;
         module->Column = &Column;
@@ -127,7 +135,12 @@ internal static unsafe class SchemaTable
     }
 
     [UnmanagedCallersOnly]
-    private static int Filter(Sqlite3.Cursor* cursor, int index, byte* text, int count, nint* arguments)
+    private static int Filter(Sqlite3.Cursor* cursor, int index, byte* text, int count, nint* arguments) => Begin(cursor, _query);
+
+    [UnmanagedCallersOnly]
+    private static int FilterAsOld(Sqlite3.Cursor* cursor, int index, byte* text, int count, nint* arguments) => Begin(cursor, _oldQuery);
+
+    private static int Begin(Sqlite3.Cursor* cursor, byte* query)
     {
         var sqlite = Target(cursor->Table->Library);
         _ = sqlite.sqlite3_finalize(cursor->Statement);
@@ -136,7 +149,7 @@ internal static unsafe class SchemaTable
 
         // In SQLite, the first page is that of the schema.
         cursor->LastRootPage = 1;
-        var code = sqlite.Prepare(cursor->Table->Database, _query, -1, 0, out cursor->Statement, out _);
+        var code = sqlite.Prepare(cursor->Table->Database, query, -1, 0, out cursor->Statement, out _);
         return code == Sqlite3.Ok ? Step(cursor) : code;
     }
 

@@ -746,6 +746,7 @@ internal sealed class DatabaseWriter : IDisposable
             // The cached statements were compiled by other rules.
             _schema.ClearCaches();
             _connection.Authorizer.Protocol = _entry.Protocol;
+            SchemaTable.Register(_connection.Library, _connection.Handle, _entry.Protocol);
         }
 
         _changeLog.Begin(_entry, _previousIndex, HasContent);

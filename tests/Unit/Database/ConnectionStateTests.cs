@@ -255,6 +255,19 @@ public sealed class ConnectionStateTests : IDisposable
         _database.Execute(command).Should().BeOfType<WriteOutcome.Succeeded>();
     }
 
+    [Fact]
+    public void Record_of_an_import_is_hidden_from_writes_only_after_the_upgrade()
+    {
+        _database.Do("CREATE TABLE t(a)", "CREATE VIEW distdb_import AS SELECT 1");
+        var command = _database.Command(TestDatabase.Sql("INSERT INTO t SELECT count(*) FROM sqlite_master"));
+
+        _database.Execute(command);
+        _database.Execute(command, entry: OldEntry());
+        _database.Execute(command);
+
+        _database.Value("SELECT group_concat(a) FROM t").Text.Should().Be("1,2,1");
+    }
+
     private EntryContext OldEntry() => _database.NextEntry() with { Protocol = ProtocolVersion.First };
 
     private string ColumnsOf(string table) => _database.Value($"SELECT group_concat(name) FROM pragma_table_info('{table}')").Text;
