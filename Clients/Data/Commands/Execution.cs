@@ -155,6 +155,12 @@ internal sealed class Execution
                     probedCount = results.Count + stretch.Count;
                     if (await MaySkipSchemaAsync(stretch, cancellation).ConfigureAwait(false))
                     {
+                        if (stretch.Count == 1)
+                        {
+                            // It counts as a transaction, which ends PRAGMA defer_foreign_keys.
+                            _session.Sql.Executed(stretch[0]);
+                        }
+
                         stretch.Select(each => each.MayChangeSchema ? _skipped : each).ToArray().CopyTo(statements, results.Count);
                     }
                 }
@@ -193,9 +199,14 @@ internal sealed class Execution
     /// </summary>
     private async ValueTask<bool> MaySkipSchemaAsync(ArraySegment<BoundStatement> statements, CancellationToken cancellation)
     {
-        // The probes do not see temporary tables.
+        // The probes do not see temporary tables, and query_only refuses even a user_version that stays the same.
         var changes = statements.Where(statement => statement.MayChangeSchema);
-        if (!changes.Any() || (_session.HadTemporaryTables && !_session.Sql.IsAutocommit) || changes.Any(c => SchemaProbe.Of(c) is null))
+        if (
+            !changes.Any()
+            || _session.Sql.Settings.HasFlag(SessionSettings.QueryOnly)
+            || (_session.HadTemporaryTables && !_session.Sql.IsAutocommit)
+            || changes.Any(c => SchemaProbe.Of(c) is null)
+        )
         {
             return false;
         }

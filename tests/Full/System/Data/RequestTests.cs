@@ -20,7 +20,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     public async ValueTask InitializeAsync()
     {
         _connection = await _requests.CreateSource($"Servers={shared.Cluster.Master.Address}").OpenConnectionAsync();
-        await _connection.ExecuteAsync("CREATE TABLE IF NOT EXISTS t (a)");
+        await _connection.ExecuteAsync("CREATE TABLE IF NOT EXISTS t (a); DELETE FROM t WHERE 0");
         _requests.Take();
     }
 
@@ -34,7 +34,7 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
     [InlineData("PRAGMA table_info(t)", 1)]
     [InlineData("INSERT INTO t VALUES (1)", 1)]
     [InlineData("INSERT INTO t VALUES (1) RETURNING a; DELETE FROM t; SELECT 1", 1)]
-    [InlineData("CREATE TABLE IF NOT EXISTS u (a)", 1)]
+    [InlineData("CREATE TABLE IF NOT EXISTS u (a)", 2)]
     [InlineData("CREATE DATABASE IF NOT EXISTS other", 1)]
     public async Task Commands_are_sent_once_with_any_timeout(string sql, int count)
     {

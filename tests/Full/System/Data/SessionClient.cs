@@ -39,8 +39,13 @@ internal sealed class SessionClient(Func<string, Task<string>> execute, Func<Val
         await connection.DisposeAsync();
         if (kind == "sqlite")
         {
-            using var file = new Sqlite.ReplicatedFile([node], database: database);
-            return Of(file.Open());
+            var file = new Sqlite.ReplicatedFile([node], database: database);
+            var client = Of(file.Open());
+            return new(client.ExecuteAsync, async () =>
+            {
+                await client.DisposeAsync();
+                file.Dispose();
+            });
         }
 
         return kind == "hrana" ? new(new HranaClient(node, database).ExecuteAsync, () => default) : await OpenShellAsync(node, database);
