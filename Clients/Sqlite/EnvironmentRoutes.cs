@@ -38,7 +38,8 @@ internal static class EnvironmentRoutes
 
     private static FileRoute Parse(string variable)
     {
-        var keywords = new DbConnectionStringBuilder { ConnectionString = Environment.GetEnvironmentVariable(variable) ?? "" };
+        var text = Environment.GetEnvironmentVariable(variable) ?? "";
+        var keywords = new DbConnectionStringBuilder { ConnectionString = text };
         var file = Take(HookVariables.FileKeyword)
             ?? throw new ArgumentException($"{variable} must have a value like File=app.db;Servers=http://localhost:8080;Database=app.");
         var clusterId = Take(HookVariables.ClusterKeyword);
@@ -48,7 +49,14 @@ internal static class EnvironmentRoutes
         var cluster = clusterId is null
             ? settings.Cluster
             : new(settings.Servers, new(HttpClients.Of(settings.Ca), settings.Token, given: [], clusterId), settings.TrustedServers);
-        return FileRoute.Of(file, new(keywords.ConnectionString, cluster));
+        return FileRoute.Of(file, new(keywords.ConnectionString, cluster), TellChildren);
+
+        // Otherwise a child process that begins with export/app.db would take that for the live database.
+        void TellChildren(string path)
+        {
+            var bound = new DbConnectionStringBuilder { ConnectionString = text, [HookVariables.FileKeyword] = path };
+            Environment.SetEnvironmentVariable(variable, bound.ConnectionString);
+        }
 
         string? Take(string keyword) => keywords.TryGetValue(keyword, out var value) && keywords.Remove(keyword) ? (string)value : null;
     }

@@ -32,7 +32,9 @@ internal sealed class ReplicatedConnection
     private readonly List<ReplicatedBlob> _unsent = [];
     private bool _hasChangedSchema;
     private long _writeCountAtBegin;
-    private long _totalChangesAtBegin;
+
+    // What the current transaction shows about the database: true after a change of rows, false after a DROP, otherwise null.
+    private bool? _hasData;
 
     // Whether the application's last statement that has succeeded is a BEGIN.
     private bool _hasJustBegun;
@@ -234,7 +236,7 @@ internal sealed class ReplicatedConnection
             var (verb, wasAutocommit) = (statement.Control?.Verb, IsAutocommit);
             if (wasAutocommit)
             {
-                (_writeCountAtBegin, _totalChangesAtBegin) = (WriteCount, TotalChanges);
+                (_writeCountAtBegin, _hasData) = (WriteCount, null);
             }
 
             WriteCount += verb is TransactionVerb.Rollback or TransactionVerb.RollbackTo || (verb is null && !statement.IsRead) ? 1 : 0;
@@ -248,6 +250,10 @@ internal sealed class ReplicatedConnection
                 var isImmediate = statement.Control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate };
                 var reader = isImmediate && Request.IsReadOnly ? Send(new("BEGIN", [])) : SendLikeSqlite(statement);
                 (TotalChanges, _hasJustBegun) = (TotalChanges + Math.Max(reader.RecordsAffected, 0), verb == TransactionVerb.Begin);
+                _hasData =
+                    statement.FirstWord == "DROP" ? false
+                    : reader.RecordsAffected > 0 ? true
+                    : _hasData;
                 if (isImmediate && !Request.IsReadOnly)
                 {
                     TakeWriteLock();
@@ -258,7 +264,7 @@ internal sealed class ReplicatedConnection
                 }
                 else if (IsAutocommit && WriteCount > _writeCountAtBegin)
                 {
-                    _file.Committed(hasChangedRows: TotalChanges > _totalChangesAtBegin);
+                    _file.Committed(_hasData);
                 }
 
                 return reader;
@@ -344,7 +350,7 @@ internal sealed class ReplicatedConnection
         if (IsAutocommit)
         {
             Write(blob);
-            _file.Committed(hasChangedRows: true);
+            _file.Committed(hasData: true);
         }
         else if (!_unsent.Contains(blob))
         {

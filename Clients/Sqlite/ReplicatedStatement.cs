@@ -20,6 +20,7 @@ internal sealed class ReplicatedStatement
     private string[]? _names;
     private string[]? _announcedNames;
     private ColumnDescription[]? _described;
+    private IReadOnlyList<string> _types = [];
     private int _stepCode;
     private int _threadId;
     private long _writeCount;
@@ -112,7 +113,7 @@ internal sealed class ReplicatedStatement
 
         try
         {
-            _described ??= Matching(Connection.Describe(_statement, isCompared: true))
+            _described ??= Matching(WithCurrentTypes(Connection.Describe(_statement, isCompared: true)))
                 ?? Matching(Connection.Describe(_statement, isOutdated: true))
                 ?? [];
         }
@@ -123,6 +124,13 @@ internal sealed class ReplicatedStatement
         }
 
         return column < _described.Length ? _described[column] : null;
+
+        // Another instance may have rebuilt the table with the same names.
+        ColumnDescription[]? WithCurrentTypes(ColumnDescription[]? columns) =>
+            columns?.Zip(_types, (known, type) => known.DeclaredType?.Equals(type, StringComparison.OrdinalIgnoreCase)).Contains(false)
+            == true
+                ? []
+                : columns;
 
         ColumnDescription[]? Matching(ColumnDescription[]? columns) =>
             columns is null ? []
@@ -222,7 +230,7 @@ internal sealed class ReplicatedStatement
         (_interruption, _writeCount, _stepCode) = (Connection.Interruption, Connection.WriteCount, SQLITE_OK);
         _reader = Connection.Execute(_statement);
         Connection.Succeeded();
-        (_names, _described) = (NamesOf(_reader), null);
+        (_names, _types, _described) = (NamesOf(_reader), _reader.Types, null);
         if (_announcedNames is { } announced && _statement.IsRead && !_names.AsSpan().StartsWith(announced))
         {
             // The application would put the values into the wrong properties.

@@ -11,10 +11,6 @@ internal static class HookedProgram
 {
     private const string HooksVariable = "DOTNET_STARTUP_HOOKS";
 
-    private const string Reasons =
-        "That needs .NET 8 or later and SQLitePCLRaw, as with Microsoft.Data.Sqlite, EF Core or sqlite-net. It is impossible with "
-        + "System.Data.SQLite. A native or trimmed program must call DistDbSqlite.Replicate itself.";
-
     /// <summary>
     /// The hook runs before <c>Main</c>, but a script or a build may come first. So the program is not stopped after this.
     /// </summary>
@@ -27,7 +23,7 @@ internal static class HookedProgram
     /// <returns>Its exit code, or 128 plus the signal that has ended it. Never 0 if the hook has not taken effect.</returns>
     /// <exception cref="IOException">The hook cannot be written.</exception>
     /// <exception cref="Win32Exception">The program cannot be started.</exception>
-    public static async Task<int> RunAsync(ProcessStartInfo start, IEnumerable<string> routes, TextWriter error)
+    public static async Task<int> RunAsync(ProcessStartInfo start, Dictionary<string, string> routes, TextWriter error)
     {
         var folder = Directory.CreateTempSubdirectory("distdb-run-").FullName;
         List<PosixSignalRegistration> signals = [];
@@ -35,22 +31,23 @@ internal static class HookedProgram
         {
             var pending = Path.Combine(folder, "pending");
             await File.WriteAllTextAsync(pending, "");
-            SetVariables(start.Environment, routes, HookFiles.ExtractForUser(fallback: folder), pending);
+            SetVariables(start.Environment, routes.Values, HookFiles.ExtractForUser(fallback: folder), pending);
+            var watch = new HookWatch(pending, routes.Keys);
             var child = new Lazy<Process>(() => Process.Start(start)!);
             signals = ChildProcesses.ForwardSignals(child);
             var program = child.Value;
             var exit = program.WaitForExitAsync();
-            if (await Task.WhenAny(exit, Task.Delay(_patience)) != exit && File.Exists(pending))
+            for (string? reported = null; await Task.WhenAny(exit, Task.Delay(_patience)) != exit; )
             {
-                await error.WriteLineAsync($"distdb: The program has not loaded DistDb yet, so its files are NOT replicated. {Reasons}");
+                if (watch.FindProblem() is { } found && found != reported)
+                {
+                    await error.WriteLineAsync($"distdb: {reported = found}");
+                }
             }
 
             await exit;
-            return File.Exists(pending)
-                ? throw new ToolException(
-                    $"The program has ended without loading DistDb, so its files were NOT replicated. {Reasons}",
-                    program.ExitCode == ExitCode.Success ? ExitCode.Failure : program.ExitCode
-                )
+            return watch.FindProblem() is { } problem
+                ? throw new ToolException(problem, program.ExitCode == ExitCode.Success ? ExitCode.Failure : program.ExitCode)
                 : program.ExitCode;
         }
         finally

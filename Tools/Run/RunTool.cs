@@ -25,7 +25,7 @@ internal sealed class RunTool
 
     private readonly Option<string[]> _files = new("--file")
     {
-        Description = "Path of a SQLite file; or its name, for the first file with that name that is opened. Repeat it for more files",
+        Description = "Path of a SQLite file. A name that this folder lacks means the first such file that is opened. Repeatable",
         HelpName = "file",
     };
 
@@ -104,12 +104,12 @@ internal sealed class RunTool
     private static ToolException WrongUsage(string problem) =>
         new($"{problem} Nothing was started; see: distdb run --help", ExitCode.WrongUsage);
 
-    private async Task<List<string>> CreateRoutesAsync(ParseResult parsed, CancellationToken cancellation)
+    private async Task<Dictionary<string, string>> CreateRoutesAsync(ParseResult parsed, CancellationToken cancellation)
     {
         var (files, databases) = (parsed.GetValue(_files)!, parsed.GetValue(_databases)!);
 
         // The program, or a child of it, may have another working folder.
-        files = Array.ConvertAll(files, file => Path.GetFileName(file) == file ? file : Path.GetFullPath(file));
+        files = Array.ConvertAll(files, file => Path.GetFileName(file) == file && !File.Exists(file) ? file : Path.GetFullPath(file));
         int[] counts = [files.Except([""]).Count(), databases.Length, databases.Distinct(StringComparer.OrdinalIgnoreCase).Count()];
         if (files is [] || counts.Any(count => count != files.Length))
         {
@@ -125,7 +125,7 @@ internal sealed class RunTool
         var (nodes, clusterId) = await WaitForClusterAsync(settings, parsed.InvocationConfiguration.Error, cancellation);
         keywords.Servers = string.Join(',', nodes.Select(node => node.GetLeftPart(UriPartial.Authority)));
         (keywords.Token, keywords.Ca) = (settings.Token, _connection.ReadCaPath(parsed));
-        return [.. files.Zip(databases, RouteOf)];
+        return files.Zip(databases).ToDictionary(pair => pair.First, pair => RouteOf(pair.First, pair.Second));
 
         string RouteOf(string file, string database) =>
             new DbConnectionStringBuilder

@@ -58,6 +58,9 @@ public sealed class DistDbDataReader : DbDataReader
     /// <summary>The values of the current row as SQLite stores them; null if there is none.</summary>
     internal SqlValue[]? Row => _row;
 
+    /// <inheritdoc cref="StatementResult.Types"/>
+    internal IReadOnlyList<string> Types => _result?.Types ?? [];
+
     internal static async Task<DistDbDataReader> OpenAsync(
         Execution execution,
         DistDbConnection connection,

@@ -6,22 +6,28 @@ namespace DistDb.Sqlite.Files;
 /// Ties a path to its database, so that the two never differ silently (ADR 51). The first connection leaves a <see cref="Marker"/> there,
 /// and each statement requires that it is still there. All connections of the process to that path share this. Thread safe.
 /// </summary>
-/// <param name="path">The file, without links.</param>
+/// <param name="path">The file's full path, which may be a link.</param>
 /// <param name="acceptsMovedMarker">Whether a marker that was made for another path counts.</param>
 internal sealed class FileBinding(string path, bool acceptsMovedMarker)
 {
     private readonly object _lock = new();
 
-    // Null until a connection has been opened.
+    private readonly string? _link = new FileInfo(path).LinkTarget is null ? null : path;
+    private bool _wasOpened;
+
+    // Null until the path is known to have a marker, or to be unable to have one.
     private volatile MarkerWatch? _watch;
 
     /// <summary>The file, without links.</summary>
-    public string Path => path;
+    public string Path { get; } = OpenRequest.ResolveLinks(path);
 
     /// <summary>What nodes have answered to its connections.</summary>
     public AnswerCache Answers { get; } = new();
 
-    private bool HasFile => new FileInfo(path) is { Exists: true, Length: > 0 };
+    /// <summary>Whether <see cref="Watch"/> has found a marker that was made for this path.</summary>
+    public bool HasOwnMarker => FileRoute.PathComparer.Equals(_watch?.Found?.Path, Path);
+
+    private bool HasFile => new FileInfo(Path) is { Exists: true, Length: > 0 };
 
     /// <summary>Checks the file for a new connection. Only the first one sends requests.</summary>
     /// <param name="source">The database.</param>
@@ -31,26 +37,27 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     {
         lock (_lock)
         {
-            if (IsIntact())
+            var isIntact = IsIntact();
+            if (_wasOpened && isIntact)
             {
                 return;
             }
 
             // An application may begin anew after it has deleted its file, but only if the data has gone with it.
             using var database = RemoteDatabase.Open(source);
-            if (_watch is not null && database.ReadState() == DatabaseState.HasContent)
+            if (_watch is not null && !isIntact && database.ReadState() == DatabaseState.HasContent)
             {
                 throw Changed();
             }
 
             try
             {
-                Bind(Marker.Read(path) ?? PlaceMarker(database, creates), database);
+                Bind(Marker.Read(Path) ?? PlaceMarker(database, creates), database);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 throw ResultCodes.FileConflict(
-                    $"{path} cannot be replaced with a marker: {e.Message} No data was lost. The program must be able to rename and create "
+                    $"{Path} cannot be replaced with a marker: {e.Message} No data was lost. The program must be able to rename and create "
                         + "files there; in a container, mount the folder instead of the file."
                 );
             }
@@ -68,6 +75,20 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
         if (database?.ReadState() == DatabaseState.HasContent)
         {
             _ = PlaceMarker(database, creates: false);
+            Watch();
+        }
+    }
+
+    /// <summary>Watches the marker, if there is one. Applications reset or restore their file before they open it.</summary>
+    public void Watch()
+    {
+        try
+        {
+            _watch = Marker.Read(Path) is { } marker ? new(Path, marker) : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The first connection reads it again, and reports the error.
         }
     }
 
@@ -82,24 +103,29 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     }
 
     /// <summary>A connection has committed a write.</summary>
-    /// <param name="hasChangedRows">Whether that shows that the database has had data.</param>
-    public void Committed(bool hasChangedRows) => _watch!.Advance(hasChangedRows);
+    /// <inheritdoc cref="MarkerWatch.Advance" path="/param"/>
+    public void Committed(bool? hasData) => _watch!.Advance(hasData);
 
     private bool IsIntact()
     {
         try
         {
-            return _watch?.IsIntact() == true;
+            return _watch?.IsIntact() == true && (_link is null || new FileInfo(_link).LinkTarget is not null);
+        }
+        catch (IOException e) when (Marker.IsLocked(e))
+        {
+            // SQLite ignores such locks of the application. A change is noticed when the lock has ended.
+            return true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw ResultCodes.FileConflict($"The marker {path} cannot be read: {e.Message} The statement was not executed.");
+            throw ResultCodes.FileConflict($"The marker {Path} cannot be read: {e.Message} The statement was not executed.");
         }
     }
 
     private DistDbException Changed() =>
         ResultCodes.FileConflict(
-            $"{path} was deleted or replaced while the program was running. That has not changed its database, which is in a DistDb "
+            $"{Path} was deleted or replaced while the program was running. That has not changed its database, which is in a DistDb "
                 + "cluster, so statements are refused. To replace the data, use 'distdb restore' or 'distdb import --replace'; to delete "
                 + "it, use DROP DATABASE. Then start the program again."
         );
@@ -111,7 +137,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
             marker is null ? null
             : !marker.Database.Equals(database.Name, StringComparison.OrdinalIgnoreCase)
                 ? $"stands for the database \"{marker.Database}\", not for \"{database.Name}\". Correct the name; or, to change databases,"
-            : !acceptsMovedMarker && !FileRoute.PathComparer.Equals(marker.Path, path)
+            : !acceptsMovedMarker && !FileRoute.PathComparer.Equals(marker.Path, Path)
                 ? $"is a copy of the one at {marker.Path}, and has no data of its own. If the program's file has moved here,"
             : state == DatabaseState.Missing || (state == DatabaseState.Empty && marker.HasData)
                 ? $"stands for the database \"{marker.Database}\" at {marker.Servers}, but at {database.Servers} that is gone or empty. "
@@ -119,15 +145,15 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
             : null;
         if (problem is not null)
         {
-            throw ResultCodes.FileConflict($"The marker {path} {problem} delete the marker. Nothing was changed.");
+            throw ResultCodes.FileConflict($"The marker {Path} {problem} delete the marker. Nothing was changed.");
         }
 
-        var watch = new MarkerWatch(path, marker);
+        var watch = new MarkerWatch(Path, marker);
         watch.Advance(hasData: state == DatabaseState.HasContent);
         Answers.Clear();
-        _watch = watch;
+        (_watch, _wasOpened) = (watch, true);
         Notices.Print(
-            $"The data of {path} is in the database \"{database.Name}\". Copies of that file are no backups; use 'distdb backup'."
+            $"The data of {Path} is in the database \"{database.Name}\". Copies of that file are no backups; use 'distdb backup'."
         );
     }
 
@@ -141,52 +167,45 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
 
         try
         {
-            Directory.CreateDirectory(System.IO.Path.GetDirectoryName(path)!);
+            Directory.CreateDirectory(System.IO.Path.GetDirectoryName(Path)!);
             using var turn = WaitForOtherInstances();
-            if (Marker.Read(path) is { } placed)
+            if (Marker.Read(Path) is { } placed)
             {
                 return placed;
             }
 
             if (HasFile)
             {
-                FileImport.Run(path, database);
+                FileImport.Run(Path, database);
             }
 
             // Half a marker would count as a user's file after a crash.
-            var (marker, draft) = (new Marker(database.Name, database.Servers, path, HasData: false), $"{path}.distdb-draft");
+            var (marker, draft) = (new Marker(database.Name, database.Servers, Path, HasData: false), $"{Path}.distdb-draft");
             using (var file = new FileStream(draft, FileMode.Create, FileAccess.Write, FileShare.None, 0, FileOptions.WriteThrough))
             {
                 marker.Write(file);
             }
 
-            File.Move(draft, path, overwrite: !HasFile);
+            File.Move(draft, Path, overwrite: !HasFile);
             return marker;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException && !HasFile)
         {
             // For example in a read-only container, where no local database can appear either.
-            Notices.Print($"{path} has no marker: {e.Message}");
+            Notices.Print($"{Path} has no marker: {e.Message}");
             return null;
         }
     }
 
-    /// <summary>Locks the path until the result is disposed, or the process ends. SQLite's lock would move away with the file.</summary>
     private FileStream WaitForOtherInstances()
     {
-        // EWOULDBLOCK on Linux and on macOS, and ERROR_SHARING_VIOLATION.
-        int[] taken = [11, 35, unchecked((int)0x80070020)];
-        while (true)
+        FileStream? turn;
+        while ((turn = Marker.TryLock(Path)) is null)
         {
-            try
-            {
-                return new($"{path}.distdb-lock", FileMode.OpenOrCreate, FileAccess.Write, FileShare.None, 0, FileOptions.DeleteOnClose);
-            }
-            catch (IOException e) when (taken.Contains(e.HResult))
-            {
-                Notices.Print($"Waiting for another process that imports {path}.");
-                Thread.Sleep(100);
-            }
+            Notices.Print($"Waiting for another process that imports {Path}.");
+            Thread.Sleep(100);
         }
+
+        return turn;
     }
 }

@@ -12,8 +12,15 @@ internal abstract class FileRoute
         OperatingSystem.IsWindows() || OperatingSystem.IsMacOS() ? StringComparer.OrdinalIgnoreCase : StringComparer.Ordinal;
 
     /// <summary>Creates the route for a name or a path.</summary>
-    public static FileRoute Of(string file, DistDbDataSource database) =>
-        Path.GetFileName(file) == file ? new ByName(file, database) : new ByPath(Path.GetFullPath(file), database);
+    /// <param name="file">The name or path. A name means the marker in the working folder, if an earlier start has made one there.</param>
+    /// <param name="database">Its database.</param>
+    /// <param name="onBound">Receives the path that a name gets later.</param>
+    public static FileRoute Of(string file, DistDbDataSource database, Action<string>? onBound = null)
+    {
+        var route = new ByPath(Path.GetFullPath(file), database);
+        route.Binding.Watch();
+        return Path.GetFileName(file) != file || route.Binding.HasOwnMarker ? route : new ByName(file, database, onBound);
+    }
 
     /// <summary>Opens a connection, whose code says whether that has succeeded. Null if this route does not mean the file.</summary>
     public abstract ReplicatedConnection? Open(OpenRequest request);
@@ -22,14 +29,14 @@ internal abstract class FileRoute
     public sealed class ByPath(string path, DistDbDataSource database) : FileRoute
     {
         // The user has named this path, so a marker that was made elsewhere has been moved here, for example with its volume.
-        private readonly FileBinding _binding = new(OpenRequest.ResolveLinks(path), acceptsMovedMarker: true);
+        public FileBinding Binding { get; init; } = new(path, acceptsMovedMarker: true);
 
         /// <inheritdoc cref="FileBinding.PlaceMarkerIfMissing"/>
-        public void PlaceMarkerIfMissing() => _binding.PlaceMarkerIfMissing(database);
+        public void PlaceMarkerIfMissing() => Binding.PlaceMarkerIfMissing(database);
 
         public override ReplicatedConnection? Open(OpenRequest request) =>
-            PathComparer.Equals(request.FullPath, path) || PathComparer.Equals(request.RealPath, _binding.Path)
-                ? ReplicatedConnection.Open(request, database, _binding)
+            PathComparer.Equals(request.FullPath, path) || PathComparer.Equals(request.RealPath, Binding.Path)
+                ? ReplicatedConnection.Open(request, database, Binding)
                 : null;
     }
 
@@ -37,10 +44,10 @@ internal abstract class FileRoute
     /// Means the first file with a name that is opened. If it meant all of them, an application that cleans up its copy in
     /// <c>export/app.db</c> would delete the live rows.
     /// </summary>
-    public sealed class ByName(string name, DistDbDataSource database) : FileRoute
+    public sealed class ByName(string name, DistDbDataSource database, Action<string>? onBound) : FileRoute
     {
         private readonly object _lock = new();
-        private FileBinding? _binding;
+        private ByPath? _route;
 
         public override ReplicatedConnection? Open(OpenRequest request)
         {
@@ -51,21 +58,26 @@ internal abstract class FileRoute
 
             lock (_lock)
             {
-                if (_binding is null)
+                if (_route is null)
                 {
-                    var binding = new FileBinding(request.RealPath, acceptsMovedMarker: false);
+                    var binding = new FileBinding(request.FullPath, acceptsMovedMarker: false);
                     var first = ReplicatedConnection.Open(request, database, binding);
-                    _binding = first.Code == SQLITE_OK ? binding : null;
+                    if (first.Code == SQLITE_OK)
+                    {
+                        _route = new(request.FullPath, database) { Binding = binding };
+                        onBound?.Invoke(request.FullPath);
+                    }
+
                     return first;
                 }
             }
 
-            if (PathComparer.Equals(request.RealPath, _binding.Path))
+            if (_route.Open(request) is { } connection)
             {
-                return ReplicatedConnection.Open(request, database, _binding);
+                return connection;
             }
 
-            Notices.Print($"{request.FullPath} is not replicated, because the name {name} already means {_binding.Path}.");
+            Notices.Print($"{request.FullPath} is not replicated, because the name {name} already means {_route.Binding.Path}.");
             return null;
         }
     }

@@ -9,16 +9,8 @@ namespace DistDb.Sqlite.Files;
 /// <param name="Servers">Its nodes when the marker was made. Only people read this, because addresses change.</param>
 /// <param name="Path">Where the marker was made. A marker at another path is a copy.</param>
 /// <param name="HasData">Whether the database has had data, so that an empty one with its name is another one.</param>
-/// <param name="WrittenAt">When a program last started or committed through this marker, in UTC.</param>
-/// <param name="Writer">That run of the program.</param>
-internal sealed partial record Marker(
-    string Database,
-    string Servers,
-    string Path,
-    bool HasData,
-    DateTime WrittenAt = default,
-    Guid Writer = default
-)
+/// <param name="Version">Rises with each start and each commit of a program that uses this marker.</param>
+internal sealed partial record Marker(string Database, string Servers, string Path, bool HasData, long Version = 0)
 {
     /// <summary>More than any marker has, so that a database is not read to its end.</summary>
     private const int BytesMax = 16 << 10;
@@ -26,6 +18,26 @@ internal sealed partial record Marker(
     /// <summary>Opens a file without keeping the application from it.</summary>
     public static FileStream Open(string path, FileAccess access) =>
         new(path, FileMode.Open, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+
+    /// <summary>
+    /// Locks a path against other writers of its marker, until the result is disposed or the process ends. Returns null if one has the
+    /// lock. A lock on the file itself would move away with it, and make the application's copies fail.
+    /// </summary>
+    /// <exception cref="IOException">The folder cannot be written.</exception>
+    public static FileStream? TryLock(string path)
+    {
+        try
+        {
+            return new($"{path}.distdb-lock", FileMode.OpenOrCreate, FileAccess.Write, FileShare.None, 0, FileOptions.DeleteOnClose);
+        }
+        catch (IOException e) when (IsLocked(e))
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Whether an error is <c>EWOULDBLOCK</c> of Linux or macOS, or <c>ERROR_SHARING_VIOLATION</c>.</summary>
+    public static bool IsLocked(IOException error) => error.HResult is 11 or 35 or unchecked((int)0x80070020);
 
     /// <summary>Reads a marker; null if there is no file, or another one.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
@@ -49,10 +61,8 @@ internal sealed partial record Marker(
         var text = Encoding.UTF8.GetString(bytes, 0, file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false));
         return
             Fields().Match(text.ReplaceLineEndings("\n"))
-                is { Success: true, Groups: [_, var database, var servers, var path, var data, var time, var run] }
-            && DateTime.TryParseExact(time.Value, "O", CultureInfo.InvariantCulture, DateTimeStyles.RoundtripKind, out var writtenAt)
-            && Guid.TryParse(run.Value, out var writer)
-            ? new(database.Value, servers.Value, path.Value, data.Value == "1", writtenAt, writer)
+                is { Success: true, Groups: [_, var database, var servers, var path, var data, var version] }
+            ? new(database.Value, servers.Value, path.Value, data.Value == "1", long.Parse(version.Value, CultureInfo.InvariantCulture))
             : null;
     }
 
@@ -67,15 +77,13 @@ internal sealed partial record Marker(
             Servers: {Servers}
             Path: {Path}
             Has data: {(HasData ? 1 : 0)}
-            Last write: {DateTime.SpecifyKind(WrittenAt, DateTimeKind.Utc):O} by {Writer}
+            Version: {Version:D18}
 
             """;
         file.Position = 0;
         file.Write(Encoding.UTF8.GetBytes(text));
     }
 
-    [GeneratedRegex(
-        @"\AThis is a marker of DistDb.*\n.*\nDatabase: (.*)\nServers: (.*)\nPath: (.*)\nHas data: (.)\nLast write: (\S+) by (\S+)"
-    )]
+    [GeneratedRegex(@"\AThis is a marker of DistDb.*\n.*\nDatabase: (.*)\nServers: (.*)\nPath: (.*)\nHas data: (.)\nVersion: ([0-9]{18})")]
     private static partial Regex Fields();
 }

@@ -3,24 +3,22 @@ namespace DistDb.Sqlite.Files;
 /// <summary>
 /// Notices that a marker was deleted or replaced while the program runs. Thread safe.
 /// <para>
-/// An application that restores its own backup copies the marker back, and <see cref="File.Copy(string, string, bool)"/> keeps content,
-/// time and inode. So each commit writes its time into the marker, and a marker with an earlier time is such a copy.
+/// An application that restores its own backup copies the marker back, and <c>File.Copy</c> keeps content, time and inode. So each commit
+/// raises the marker's version, and a marker with a lower one is such a copy.
 /// </para>
 /// </summary>
 /// <param name="path">The marker's file.</param>
 /// <param name="found">Its content; null if the folder cannot have one.</param>
 internal sealed class MarkerWatch(string path, Marker? found)
 {
-    /// <summary>Other instances can share the marker. They may write it a moment after they have read their clocks.</summary>
-    private static readonly TimeSpan _otherWritersDelayMax = TimeSpan.FromSeconds(10);
-
-    private readonly Guid _writer = Guid.NewGuid();
     private readonly object _lock = new();
-    private DateTime _writtenAt;
-    private DateTime? _firstWrittenAt;
+    private long _versionMin = found?.Version ?? 0;
 
     // The file's size and time when it was last found intact. While they stay, it is not read again.
     private volatile Stamp? _intact;
+
+    /// <summary>The marker when the watch began.</summary>
+    public Marker? Found => found;
 
     /// <summary>Whether the file is still the marker. That usually takes one system call.</summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
@@ -39,29 +37,32 @@ internal sealed class MarkerWatch(string path, Marker? found)
 
         lock (_lock)
         {
-            // Twice, because a read can see half of another instance's write.
+            // Twice, because a read can see half of another instance's write. After a copy, other instances must not hide it by raising
+            // its version again.
             _intact = IsCurrent(Marker.Read(path)) || IsCurrent(Marker.Read(path)) ? stamp : null;
+            _versionMin = _intact is null ? long.MaxValue : _versionMin;
             return _intact is not null;
         }
     }
 
     /// <summary>Makes all earlier copies of the marker outdated. Any other file at its path stays unchanged.</summary>
-    /// <param name="hasData">Whether the database certainly has had data.</param>
-    public void Advance(bool hasData)
+    /// <param name="hasData">The new <see cref="Marker.HasData"/>; null to keep it.</param>
+    public void Advance(bool? hasData)
     {
         lock (_lock)
         {
             try
             {
-                using var file = found is null ? null : Marker.Open(path, FileAccess.ReadWrite);
+                // An instance that has the lock is raising the version just now. It may be frozen, so this one does not wait.
+                using var turn = found is null ? null : Marker.TryLock(path);
+                using var file = turn is null ? null : Marker.Open(path, FileAccess.ReadWrite);
                 if (file is not null && Marker.Read(file) is { } marker && IsCurrent(marker))
                 {
-                    var now = TimeProvider.System.GetUtcNow().UtcDateTime;
-                    (marker with { HasData = marker.HasData || hasData, WrittenAt = now, Writer = _writer }).Write(file);
-                    (_writtenAt, _firstWrittenAt, _intact) = (now, _firstWrittenAt ?? now, null);
+                    (marker with { HasData = hasData ?? marker.HasData, Version = marker.Version + 1 }).Write(file);
+                    (_versionMin, _intact) = (marker.Version + 1, null);
 
                     // The system's own time advances only every few milliseconds, so a copy could have the same one.
-                    File.SetLastWriteTimeUtc(file.SafeFileHandle, now);
+                    File.SetLastWriteTimeUtc(file.SafeFileHandle, TimeProvider.System.GetUtcNow().UtcDateTime);
                 }
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -72,9 +73,7 @@ internal sealed class MarkerWatch(string path, Marker? found)
         }
     }
 
-    private bool IsCurrent(Marker? marker) =>
-        marker?.Database == found!.Database
-        && (marker.Writer == _writer ? marker.WrittenAt == _writtenAt : !(marker.WrittenAt < _firstWrittenAt - _otherWritersDelayMax));
+    private bool IsCurrent(Marker? marker) => marker?.Database == found!.Database && marker.Version >= _versionMin;
 
     private sealed record Stamp(long Bytes, DateTime Time);
 }

@@ -6,7 +6,7 @@ await using (var store = new Store())
 {
     await store.Database.EnsureCreatedAsync();
     await store.Database.OpenConnectionAsync();
-    _ = SQLitePCL.raw.sqlite3_exec(store.Connection.Handle, "DELETE FROM Items WHERE \"Nmae\" IS NOT NULL", out var error);
+    _ = SQLitePCL.raw.sqlite3_exec(store.Connection.Handle, "DELETE FROM Items WHERE Nmae IS NOT NULL", out var error);
     if (error != "no such column: Nmae" || new FileInfo(Items.File).Length == 0 || Environment.Version.Major != 8)
     {
         throw new InvalidOperationException($"This is not like a file on .NET 8. The misspelt name gave: {error}");

@@ -62,8 +62,9 @@ public sealed class AsOnAFileTests(SharedCluster shared) : IClassFixture<SharedC
         Compare(
             isStrict,
             """SELECT "nmae" FROM t""",
-            """SELECT "name", upper("name"), '"x"', lower(`name`), 1 AS "a""b", 2 AS "c`d" FROM "t" /* "y" */ WHERE 1""",
+            """SELECT "name", upper("name"), '"x"', lower(`name`), 2 AS "c`d" FROM "t" /* "y" */ WHERE 1""",
             """SELECT "name" FROM "sqlite_master" ORDER BY 1""",
+            """SELECT "count(""name"")", [count("name")] FROM (SELECT count("name") FROM t)""",
             """UPDATE t SET "name" = "nmae" RETURNING length("name")""",
             """CREATE INDEX "i" ON t ("nmae")""",
             "BEGIN",
@@ -113,6 +114,11 @@ public sealed class AsOnAFileTests(SharedCluster shared) : IClassFixture<SharedC
         {
             sqlite3_column_decltype(statement, 1).utf8_to_string().Should().Be("INT");
         }
+
+        other.Run("DROP TABLE t; CREATE TABLE t (name, age text)");
+        using var next = _file.Open();
+        using var rows = next.ExecuteReader("SELECT * FROM t");
+        rows.GetDataTypeName(1).Should().Be("TEXT");
     }
 
     [Fact]

@@ -32,6 +32,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         BringFile();
 
         _file.Run($"{Insert}; PRAGMA user_version").Should().Be(7);
+        _file.Run("SELECT group_concat(name) FROM sqlite_master").Should().Be("t", "NeoSmart.Caching.Sqlite 9.0.3 counts the objects");
         Directory.GetFiles(_file.Folder, "replicated*").Should().BeEquivalentTo(_file.Path, Kept);
 
         // As a new container does.
@@ -178,6 +179,8 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
 
         Run(_file.PlainPath, Rows).Should().Be("old,new");
         new FileInfo(_file.Path).LinkTarget.Should().NotBeNull();
+        File.Move($"{_file.PlainPath}.before-distdb", _file.Path, overwrite: true);
+        RequireRefusal("*was deleted or replaced*");
     }
 
     [Theory]
@@ -205,6 +208,37 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         RequireRefusal("*was deleted or replaced*");
         _file.Restart();
         _file.Run(Rows).Should().Be("old,new");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Copy_of_an_earlier_start_is_noticed_also_before_the_first_connection(bool opensFirst)
+    {
+        _file.Run(Seed);
+        File.Copy(_file.Path, _file.PlainPath);
+        _ = opensFirst ? null : _file.Run(Insert);
+        _file.Restart();
+        _ = opensFirst ? _file.Run(Insert) : null;
+
+        File.Copy(_file.PlainPath, _file.Path, overwrite: true);
+
+        RequireRefusal("*was deleted or replaced*");
+    }
+
+    [Fact]
+    public void Application_may_lock_its_file_and_drop_its_last_table()
+    {
+        _file.Run(Seed);
+        using (File.Open(_file.Path, FileMode.Open, FileAccess.Read, FileShare.None))
+        {
+            _file.Run(Rows).Should().Be("old");
+        }
+
+        _file.Run("DROP TABLE t");
+        _file.Restart();
+
+        _file.Run($"{Seed}; {Rows}").Should().Be("old");
     }
 
     [Fact]

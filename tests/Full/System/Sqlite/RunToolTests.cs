@@ -96,6 +96,27 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
         (await running).Should().Contain("b.db: 2").And.Contain("copy.db: 3").And.Contain("copy.db is a local file, and NOT replicated");
     }
 
+    [Fact]
+    public async Task File_that_is_written_locally_is_reported()
+    {
+        var script = $"distdb run --file a.db --database a -- {_application} :memory: \"ATTACH 'a.db' AS a; CREATE TABLE a.t (b)\"";
+
+        (await RunAsync(ExitCode.Failure, script)).Should().Contain("a.db has changed as a local file");
+    }
+
+    [Fact]
+    public async Task Name_keeps_its_path_at_a_start_that_begins_with_another_file()
+    {
+        var run = $"distdb run --file a.db --database named -- {_application}";
+
+        var output = await RunAsync(
+            ExitCode.Success,
+            $"mkdir export; {run} a.db '{Seed}'; {run} export/a.db 'DROP TABLE IF EXISTS t' a.db '{Count}'"
+        );
+
+        output.Should().Contain("a.db: 2");
+    }
+
     [Theory]
     [InlineData("TERM")]
     [InlineData("HUP")]
@@ -117,7 +138,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
             """distdb run --file a.db --database a -- sh -c 'echo "[$SECRET$*]"' - --help @x '' -- --url"""
         );
 
-        output.Should().Contain("[--help @x  -- --url]").And.Contain("ended without loading DistDb, so its files were NOT replicated");
+        output.Should().Contain("[--help @x  -- --url]").And.Contain("has not loaded DistDb, so its files are NOT replicated");
     }
 
     [Theory]
