@@ -23,7 +23,7 @@ internal sealed class RowCursor : IDisposable
     private readonly PreparedStatement _statement;
     private readonly RowCollector _rows;
     private NodeRuntime? _runtime;
-    private CancellationTokenSource? _timeout;
+    private ITimer? _timeout;
     private CancellationTokenSource? _stop;
     private CancellationToken _client;
     private CancellationToken _closing;
@@ -88,10 +88,13 @@ internal sealed class RowCursor : IDisposable
 
         var (time, pausedAt) = (_runtime!.Time, _runtime.Time.GetTimestamp());
         var left = _limit - time.GetElapsedTime(_countedFrom, pausedAt);
-        _timeout!.CancelAfter(_limit);
+        _timeout!.Change(_limit, Timeout.InfiniteTimeSpan);
         await progress.WaitAsync(Stopped);
         _countedFrom += time.GetTimestamp() - pausedAt;
-        _timeout.CancelAfter(_limit == Timeout.InfiniteTimeSpan ? _limit : TimeSpan.FromTicks(Math.Max(0, left.Ticks)));
+        _timeout.Change(
+            _limit == Timeout.InfiniteTimeSpan ? _limit : TimeSpan.FromTicks(Math.Max(0, left.Ticks)),
+            Timeout.InfiniteTimeSpan
+        );
     }
 
     /// <summary>Reads the next rows on the calling thread.</summary>
@@ -147,8 +150,17 @@ internal sealed class RowCursor : IDisposable
         _closing = closing;
         _closingFailure = closingFailure;
         _runtime = runtime;
-        (_timeout, _limit, _countedFrom) = (new(left, runtime.Time), left, runtime.Time.GetTimestamp());
-        _stop = CancellationTokenSource.CreateLinkedTokenSource(client, closing, outdated, _timeout.Token);
+        (_limit, _countedFrom) = (left, runtime.Time.GetTimestamp());
+
+        // The source is not disposed, because its timer may fire just after the end.
+        var expired = new CancellationTokenSource();
+        _timeout = runtime.Time.CreateTimer(_ => expired.Cancel(), null, left, Timeout.InfiniteTimeSpan);
+        _stop = CancellationTokenSource.CreateLinkedTokenSource(
+            client,
+            closing,
+            outdated,
+            left == TimeSpan.Zero ? new(canceled: true) : expired.Token
+        );
         _reader.SetLimit(Timeout.InfiniteTimeSpan, _stop.Token);
         _giveBack = giveBack;
     }
