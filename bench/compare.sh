@@ -4,6 +4,7 @@
 # To measure the native executable: NATIVE_DISTDB=$(packaging/native.sh) bench/compare.sh
 # Options: see --help. Example: bench/compare.sh --peers etcd --clients 1,64 --seconds 10 --rounds 5
 # Application workloads on DistDb and PostgreSQL: bench/compare.sh --round-trip 2ms --clients 16,64
+# The same for an unchanged application for SQLite: bench/compare.sh --round-trip 2ms --bridge follower --workloads page,mix --clients 1,16
 # What a .NET application gets from DistDb and PostgreSQL: bench/compare.sh --provider [key,ef-row,...]
 # The JSON API compared with that of an earlier commit, which is built once into artifacts/baseline/: bench/compare.sh --baseline [COMMIT]
 set -euo pipefail
@@ -71,7 +72,7 @@ declare -A programs=([etcd]=etcd-server [initdb]=postgresql [mariadbd]=mariadb-s
 packages=()
 if [[ "$*" == *--baseline-executable* ]]; then
   programs=()
-elif [[ "$*" =~ --(workloads|round-trip|transaction-mode|provider) ]]; then
+elif [[ "$*" =~ --(workloads|round-trip|transaction-mode|bridge|provider) ]]; then
   programs=([initdb]=postgresql)
 elif [[ ! -e /usr/lib/galera/libgalera_smm.so ]]; then
   packages+=(galera-4)

@@ -6,6 +6,9 @@ internal abstract class Application
     /// <summary>The name in options and results.</summary>
     public abstract string Name { get; }
 
+    /// <summary>The other workloads whose tables it uses.</summary>
+    public virtual IReadOnlyList<Application> Parts => [];
+
     /// <summary>SQL expressions that must all have the same value, in several groups.</summary>
     public virtual IReadOnlyList<string[]> Invariants => [];
 

@@ -1,4 +1,5 @@
 using DistDb.Bench.Compare;
+using DistDb.Data;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Applications;
@@ -8,20 +9,32 @@ namespace DistDb.Bench.Applications;
 /// <param name="plan">The settings; failovers are not measured.</param>
 /// <param name="roundTrip">The delay of all links.</param>
 /// <param name="mode">How DistDb's transactions begin.</param>
+/// <param name="placement">The node of an application that uses DistDb.Sqlite; null for DistDb's own providers.</param>
 internal sealed class ApplicationComparison(
     IReadOnlyList<Application> applications,
     ComparisonPlan plan,
     TimeSpan roundTrip,
-    BeginMode mode
+    BeginMode mode,
+    Placement? placement
 )
 {
     /// <summary>Explains the table.</summary>
     public const string Legend =
         "Processor times and retries are per transaction. The client's time includes the proxies. All invariants held.";
 
+    private static readonly Mix _mix = new(new(), new());
+
     /// <summary>All workloads.</summary>
     public static IReadOnlyList<Application> All { get; } =
-    [new TpcB(), new TpcC(), new EntityRequest(), new Inserts(hasPausingClient: false), new Inserts(hasPausingClient: true)];
+    [
+        new TpcB(),
+        new TpcC(),
+        .. _mix.Parts,
+        _mix,
+        new InsertLoop(),
+        new Inserts(hasPausingClient: false),
+        new Inserts(hasPausingClient: true),
+    ];
 
     /// <summary>Runs all measurements, and stops the systems.</summary>
     /// <param name="folderOf">Creates the folder for a system's files.</param>
@@ -31,13 +44,19 @@ internal sealed class ApplicationComparison(
     public async Task<IReadOnlyList<ApplicationSample>> RunAsync(Func<string, string> folderOf, CancellationToken cancellation)
     {
         await using var network = new DelayedNetwork(roundTrip);
-        await using var distDb = new DistDbPeer(folderOf("distdb")) { Route = network.Route };
+        await using var distDb = new DistDbPeer(folderOf("distdb"))
+        {
+            Route = network.Route,
+            RouteToEmbedded = placement >= Placement.Follower ? network.RouteWithSamePort : null,
+        };
         await using var postgres = new PostgresPeer(folderOf("postgresql")) { Route = network.Route };
         await Console.Error.WriteLineAsync("starting distdb and postgresql");
         await Task.WhenAll(distDb.StartAsync(cancellation), postgres.StartAsync(cancellation));
         Target[] targets =
         [
-            Target.DistDb(distDb, (await distDb.PortsFromLeaderAsync(cancellation)).Select(network.Route), mode),
+            placement is null
+                ? Target.DistDb(distDb, (await distDb.PortsFromLeaderAsync(cancellation)).Select(network.Route), mode)
+                : Target.Bridge(distDb, await PlaceAsync(distDb, network, cancellation), Path.Combine(folderOf("application"), "app.db")),
             Target.Postgres(postgres, network.Route(postgres.PrimaryPort)),
         ];
         foreach (var target in targets)
@@ -58,13 +77,28 @@ internal sealed class ApplicationComparison(
             samples.Add(await new ApplicationLoad(application, target).RunAsync(clients, plan.Load, cancellation));
         }
 
-        return ApplicationSample.Medians(samples);
+        return placement is null || await distDb.DoesMasterLeadAsync(cancellation) == (placement == Placement.Leader)
+            ? ApplicationSample.Medians(samples)
+            : throw new ToolException("An election has changed the placement, so the results are void. Run it again.", ExitCode.Failure);
+    }
+
+    private async Task<DistDbDataSource> PlaceAsync(DistDbPeer distDb, DelayedNetwork network, CancellationToken cancellation)
+    {
+        // Each client blocks a thread, and the proxies need some too.
+        ThreadPool.SetMinThreads(plan.Clients.Max() + (2 * Environment.ProcessorCount), 1);
+        await distDb.ChooseLeaderAsync(isMaster: placement == Placement.Leader, cancellation);
+        var ports = (await distDb.PortsFromLeaderAsync(cancellation)).Order().ToList();
+
+        // The provider would prefer the sidecar by itself, but here all addresses are of this machine.
+        var servers = placement == Placement.Sidecar ? ports.Take(1) : ports.Select(network.Route);
+        return distDb.Embedded?.CreateDataSource("main")
+            ?? new($"Servers={string.Join(',', servers.Select(port => $"http://127.0.0.1:{port}"))}");
     }
 
     private async Task PrepareAsync(Target target, CancellationToken cancellation)
     {
         await using var session = new Session(target);
-        foreach (var application in applications)
+        foreach (var application in applications.SelectMany(each => each.Parts.Append(each)).Distinct())
         {
             await Console.Error.WriteLineAsync($"loading and warm-up: {application.Name}, {target.Name}");
             await application.PrepareAsync(session);

@@ -30,6 +30,14 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
     /// <summary>Returns the port of the proxy for a server's port.</summary>
     public int Route(int port) => _proxies.GetOrAdd(port, Listen);
 
+    /// <summary>Starts a proxy with the server's port on another loopback address. An embedded node must advertise its own port.</summary>
+    public IPEndPoint RouteWithSamePort(int port)
+    {
+        var proxy = new IPEndPoint(IPAddress.Parse("127.0.0.2"), port);
+        _tasks.Add(AcceptAllAsync(proxy, port));
+        return proxy;
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
@@ -53,13 +61,13 @@ internal sealed partial class DelayedNetwork : IAsyncDisposable
     private int Listen(int target)
     {
         var port = FreePorts.Find(1);
-        _tasks.Add(AcceptAllAsync(port, target));
+        _tasks.Add(AcceptAllAsync(new(IPAddress.Loopback, port), target));
         return port;
     }
 
-    private async Task AcceptAllAsync(int port, int target)
+    private async Task AcceptAllAsync(IPEndPoint own, int target)
     {
-        using var listener = new TcpListener(IPAddress.Loopback, port);
+        using var listener = new TcpListener(own);
         listener.Start();
         try
         {

@@ -1,7 +1,9 @@
 using System.Data.Common;
 using DistDb.Bench.Compare;
 using DistDb.Data;
+using DistDb.Sqlite;
 using DistDb.Tools;
+using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Npgsql;
@@ -45,6 +47,18 @@ internal sealed record Target(
                     : await connection.BeginTransactionAsync(),
             new DbContextOptionsBuilder().UseDistDb(defaults).Options
         )
+        {
+            Servers = servers,
+        };
+    }
+
+    /// <summary>An unchanged application for SQLite, with DistDb.Sqlite and all defaults.</summary>
+    public static Target Bridge(Peer servers, DistDbDataSource source, string file)
+    {
+        DistDbSqlite.Replicate(file, source);
+        var settings = $"Data Source={file}";
+        var entities = new DbContextOptionsBuilder().UseSqlite(settings).Options;
+        return new("distdb", () => new SqliteConnection(settings), connection => connection.BeginTransactionAsync(), entities)
         {
             Servers = servers,
         };

@@ -50,6 +50,11 @@ internal static class CompareCommand
             Description = "Mode of DistDb's transactions, except EF Core's; selects the application workloads",
             DefaultValueFactory = _ => BeginMode.Concurrent,
         };
+        var bridge = new Option<Placement?>("--bridge")
+        {
+            Description =
+                "Use DistDb.Sqlite, with remote nodes, a follower on this machine, or a follower or the leader in the application",
+        };
         string[] caseNames = [.. ProviderCase.All.Select(one => one.Name)];
         var provider = OptionLists.Create<int>(
             "--provider",
@@ -76,11 +81,12 @@ internal static class CompareCommand
             workloads,
             roundTrip,
             mode,
+            bridge,
             provider,
             baseline,
             json,
         };
-        Option[] applicationOptions = [workloads, roundTrip, mode];
+        Option[] applicationOptions = [workloads, roundTrip, mode, bridge];
         command.Validators.Add(result =>
         {
             Option[][] comparisons = [applicationOptions, [provider], [baseline], [peers]];
@@ -126,7 +132,13 @@ internal static class CompareCommand
                         [
                             .. parsed.GetRequiredValue(workloads).Values.Distinct().Select(i => ApplicationComparison.All[i]),
                         ];
-                        var comparison = new ApplicationComparison(chosen, plan, parsed.GetValue(roundTrip), parsed.GetValue(mode));
+                        var comparison = new ApplicationComparison(
+                            chosen,
+                            plan,
+                            parsed.GetValue(roundTrip),
+                            parsed.GetValue(mode),
+                            parsed.GetValue(bridge)
+                        );
                         return Print(await comparison.RunAsync(Subfolder, cancellation), ApplicationComparison.Legend);
                     }
 

@@ -1,7 +1,12 @@
 using System.Diagnostics;
+using System.Net;
+using System.Security.Cryptography;
 using DistDb.Data;
+using DistDb.Hosting;
 using DistDb.Tools.Bench;
 using DistDb.Tools.Client;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 
 namespace DistDb.Bench.Compare;
 
@@ -13,11 +18,22 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     private static readonly TimeSpan _requestTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ClusterClient _client = new(_requestTimeout);
+    private IPEndPoint? _embeddedProxy;
+    private IHost? _host;
+    private Task _hostStart = Task.CompletedTask;
 
     public override string Name => "distdb";
 
     /// <summary>Further options for the nodes.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
+
+    /// <summary>With this, node 0 runs in this process. It replaces the <see cref="Peer.Route"/> to that node.</summary>
+    public Func<int, IPEndPoint>? RouteToEmbedded { get; init; }
+
+    /// <summary>The node in this process, or null.</summary>
+    public DistDbNode? Embedded => _host?.Services.GetRequiredService<DistDbNode>();
+
+    private string SecretFile => Path.Combine(folder, "secret");
 
     /// <summary>The nodes' program.</summary>
     public string Executable { get; init; } = DefaultExecutable;
@@ -83,6 +99,27 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
         return [.. Enumerable.Range(leader, NodeCount).Select(id => BasePort + (id % NodeCount))];
     }
 
+    /// <summary>Whether node 0 is the leader.</summary>
+    public async Task<bool> DoesMasterLeadAsync(CancellationToken cancellation) => await FindLeaderAsync(cancellation) == 0;
+
+    /// <summary>Causes elections until node 0 leads, or until another node does.</summary>
+    public async Task ChooseLeaderAsync(bool isMaster, CancellationToken cancellation)
+    {
+        while (await FindLeaderAsync(cancellation) is var leader && (leader == 0) != isMaster)
+        {
+            if (leader == 0 && Embedded is { Running: { } node })
+            {
+                await node.Replica.Raft.TransferLeadershipAsync();
+            }
+            else
+            {
+                Restart([leader]);
+            }
+
+            await WaitUntilReadyAsync(cancellation);
+        }
+    }
+
     /// <summary>Returns the files of a node.</summary>
     /// <param name="id">The node.</param>
     /// <returns>The size of each file in bytes, by path.</returns>
@@ -125,21 +162,31 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
 
     public override async ValueTask DisposeAsync()
     {
+        await (_host?.StopAsync() ?? Task.CompletedTask);
+        _host?.Dispose();
         await base.DisposeAsync().ConfigureAwait(false);
         _client.Dispose();
+        await _hostStart;
     }
 
     protected override void Start(int id)
     {
+        if (RouteToEmbedded is not null && id == 0)
+        {
+            StartEmbedded();
+            return;
+        }
+
+        string[] secret = RouteToEmbedded is not null ? ["--cluster-secret-file", SecretFile] : [];
         string[] role = id == 0 ? ["master", Text(NodeCount - 1)] : ["node", Text(id), Text(NodeCount - 1)];
         string[] peers = Route is null
             ? []
-            : ["--peers", string.Join(',', Enumerable.Range(0, NodeCount).Select(n => $"{n}=http://127.0.0.1:{Route(BasePort + n)}"))];
+            : ["--peers", string.Join(',', Enumerable.Range(0, NodeCount).Select(n => $"{n}={RoutedAddressOf(n)}"))];
         Nodes[id] = PeerProcess.Start(
             Path.Combine(folder, $"node-{id}.log"),
             null,
             Executable,
-            [.. role, "--base-port", Text(BasePort), "--data", Path.Combine(folder, "data"), .. peers, .. Options]
+            [.. role, "--base-port", Text(BasePort), "--data", Path.Combine(folder, "data"), .. peers, .. secret, .. Options]
         );
     }
 
@@ -191,4 +238,22 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
         );
 
     private DirectoryInfo FolderOf(int id) => new(Path.Combine(folder, "data", $"node-{id}"));
+
+    private string RoutedAddressOf(int id) =>
+        $"http://{(id == 0 ? _embeddedProxy : null) ?? new(IPAddress.Loopback, Route!(BasePort + id))}";
+
+    private void StartEmbedded()
+    {
+        _embeddedProxy = RouteToEmbedded!(BasePort);
+        File.WriteAllText(SecretFile, RandomNumberGenerator.GetHexString(64));
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddDistDb(options =>
+        {
+            options.Nodes = [.. Enumerable.Range(0, NodeCount).Select(RoutedAddressOf)];
+            options.Listen = "127.0.0.1";
+            (options.DataFolder, options.ClusterSecret) = (Path.Combine(folder, "data"), File.ReadAllText(SecretFile));
+        });
+        _host = builder.Build();
+        _hostStart = _host.StartAsync();
+    }
 }
