@@ -38,10 +38,14 @@ internal sealed class LocalTransport(DistDbNode owner, Uri address, ICallTranspo
             throw NodeFailure.Of(server, endpoint.Calls.Reject(e.Failure));
         }
 
-        // Waiting first, so that a query can be cancelled while it runs on this thread.
-        var answer = direct.WaitAsync(cancellation);
-        _ = direct.ServeAsync(endpoint.Calls, call);
-        return await answer.ConfigureAwait(false);
+        // A query runs on this thread, and can be cancelled meanwhile. The wait begins only afterwards, because an answer that is complete
+        // at once would otherwise continue on another thread.
+        using (cancellation.UnsafeRegister(static (pending, token) => ((DirectCall)pending!).Cancel(token), direct))
+        {
+            _ = direct.ServeAsync(endpoint.Calls, call);
+        }
+
+        return await direct.WaitAsync(cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Both ends of a call. The caller never continues on a thread that still has to send it rows.</summary>

@@ -47,6 +47,15 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
         }
     }
 
+    /// <summary>Cancels it before <see cref="WaitAsync"/> has begun, unless it has its answer.</summary>
+    public void Cancel(CancellationToken cancellation)
+    {
+        if (_answer.TrySetCanceled(cancellation))
+        {
+            Dispose();
+        }
+    }
+
     /// <summary>Returns the next row if it has arrived.</summary>
     public bool TryReadRow([NotNullWhen(true)] out SqlValue[]? row)
     {
