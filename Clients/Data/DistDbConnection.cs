@@ -1,6 +1,7 @@
 using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -105,6 +106,15 @@ public sealed class DistDbConnection : DbConnection
     /// libraries open it for each command.
     /// </summary>
     internal Session Session { get; private set; }
+
+    /// <summary>The <see cref="Consistency"/> as the options of a call.</summary>
+    internal CallOptions ReadOptions =>
+        Consistency switch
+        {
+            DistDbConsistency.Strong => CallOptions.Strong,
+            DistDbConsistency.Leased => CallOptions.Strong | CallOptions.Leased,
+            _ => CallOptions.None,
+        };
 
     /// <inheritdoc cref="DistDbConnectionStringBuilder.Offline"/>
     internal bool IsOffline => _settings.Offline;

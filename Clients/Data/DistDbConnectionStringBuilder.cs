@@ -268,7 +268,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 _ = ReadServers(name, text);
                 break;
             case ConsistencyKey when !Enum.TryParse<DistDbConsistency>(text, ignoreCase: true, out var level) || !Enum.IsDefined(level):
-                throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local or strong.");
+                throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local, leased or strong.");
             case ModeKey when text.ToUpperInvariant() is not ("IMMEDIATE" or "CONCURRENT"):
                 throw new ArgumentException($"The connection string's \"{ModeKey}\" is \"{text}\"; use immediate or concurrent.");
             case ForeignKeysKey or OfflineKey or DowngradeKey when !bool.TryParse(text, out _):

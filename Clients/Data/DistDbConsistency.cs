@@ -10,4 +10,10 @@ public enum DistDbConsistency
 
     /// <summary>Linearizable: includes every write that any client had completed before the read was sent.</summary>
     Strong = 1,
+
+    /// <summary>
+    /// Like <see cref="Strong"/>, but a busy node answers without asking other nodes. That relies on clocks: none may run a quarter faster
+    /// than another.
+    /// </summary>
+    Leased = 2,
 }

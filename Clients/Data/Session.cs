@@ -142,7 +142,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
             };
         }
 
-        wanted = wanted with { IsStrong = connection.Consistency == DistDbConsistency.Strong, Duration = TransactionDuration };
+        wanted = wanted with { ReadOptions = connection.ReadOptions, Duration = TransactionDuration };
         _transaction = new(this, new(cluster, connection.Database, follows: !connection.IsOffline), wanted);
     }
 

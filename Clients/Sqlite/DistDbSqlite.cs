@@ -20,7 +20,7 @@ public static class DistDbSqlite
     /// <summary>Makes a file name mean a database of a cluster. Nothing is sent until the application opens it.</summary>
     /// <param name="file">A path; or a name such as <c>app.db</c>, which means the first file with that name that is opened.</param>
     /// <param name="connectionString">
-    /// For example <c>Servers=http://a:8080,http://b:8080;Database=shop</c>. Reads are strong, unless it has <c>Consistency=Local</c> or
+    /// For example <c>Servers=http://a:8080,http://b:8080;Database=shop</c>. Reads are leased, unless it has <c>Consistency</c> or
     /// <c>Offline=true</c>.
     /// </param>
     /// <exception cref="ArgumentException">The file name is empty, or the connection string is invalid.</exception>
@@ -29,7 +29,7 @@ public static class DistDbSqlite
 
     /// <summary>Makes a file name mean the database of a data source, such as that of a node in this process.</summary>
     /// <param name="file">A path; or a name such as <c>app.db</c>, which means the first file with that name that is opened.</param>
-    /// <param name="database">Creates the connections. Reads are strong, unless its connection string says otherwise.</param>
+    /// <param name="database">Creates the connections. Reads are leased, unless its connection string says otherwise.</param>
     /// <exception cref="ArgumentException">The file name is empty.</exception>
     /// <exception cref="InvalidOperationException">The application uses another native library than e_sqlite3.</exception>
     public static void Replicate(string file, DistDbDataSource database)

@@ -48,7 +48,12 @@ internal static class EnvironmentRoutes
         // "distdb run" adds the addresses that the nodes report. Behind a tunnel, those can lead to another cluster.
         var cluster = clusterId is null
             ? settings.Cluster
-            : new(settings.Servers, new(HttpClients.Of(settings.Ca), settings.Token, given: [], clusterId), settings.TrustedServers);
+            : new(
+                settings.Servers,
+                new(HttpClients.Of(settings.Ca), settings.Token, given: [], clusterId),
+                settings.TrustedServers,
+                prefersNearby: true
+            );
         return FileRoute.Of(file, new(keywords.ConnectionString, cluster), TellChildren);
 
         // Otherwise a child process that begins with export/app.db would take that for the live database.

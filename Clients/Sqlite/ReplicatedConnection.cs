@@ -142,12 +142,12 @@ internal sealed class ReplicatedConnection
         return opened;
     }
 
-    /// <summary>Strong unless the string says otherwise: instances expect to see each other's commits, as with one file.</summary>
+    /// <summary>Leased unless the string says otherwise: instances expect to see each other's commits, as with one file.</summary>
     public static DistDbConsistency ConsistencyOf(string connectionString) =>
         new DistDbConnectionStringBuilder(connectionString) is var settings
         && (settings.Offline || settings.ShouldSerialize(nameof(settings.Consistency)))
             ? settings.Consistency
-            : DistDbConsistency.Strong;
+            : DistDbConsistency.Leased;
 
     /// <inheritdoc cref="LocalSettings.Configure"/>
     public bool? Configure(int option, int value)

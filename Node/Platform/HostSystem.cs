@@ -96,6 +96,12 @@ internal abstract class HostSystem
     /// <summary>Their limit, which .NET has already raised as far as possible; null if there is none.</summary>
     public virtual long? FindOpenFilesMax() => null;
 
+    /// <summary>
+    /// A monotonic clock that goes on while the machine sleeps, so that no lease outlasts that. The timestamps of .NET do so only on
+    /// Windows.
+    /// </summary>
+    public virtual TimeSpan Uptime => TimeProvider.System.GetElapsedTime(0);
+
     /// <summary>Returns free memory of the C heap to the operating system, unless the heap does that by itself.</summary>
     public virtual void TrimHeap() { }
 

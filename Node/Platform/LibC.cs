@@ -46,4 +46,18 @@ internal static partial class LibC
 
     [LibraryImport("libc", EntryPoint = "geteuid")]
     public static partial uint GetEffectiveUser();
+
+    /// <summary>Reads a clock of <c>clock_gettime</c>.</summary>
+    /// <exception cref="PlatformNotSupportedException">The system does not have it.</exception>
+    public static unsafe TimeSpan ReadClock(int clock)
+    {
+        // Seconds and nanoseconds.
+        var time = stackalloc nint[2];
+        return GetTime(clock, time) == 0
+            ? new((time[0] * TimeSpan.TicksPerSecond) + (time[1] / TimeSpan.NanosecondsPerTick))
+            : throw new PlatformNotSupportedException($"This system does not have the clock {clock} of clock_gettime.");
+    }
+
+    [LibraryImport("libc", EntryPoint = "clock_gettime")]
+    private static unsafe partial int GetTime(int clock, nint* time);
 }

@@ -10,6 +10,9 @@ internal sealed class Linux : Unix
 {
     private const int TcpLevel = 6;
 
+    /// <summary>Reads <c>CLOCK_BOOTTIME</c>.</summary>
+    public override TimeSpan Uptime => LibC.ReadClock(7);
+
     /// <summary>OpenSSL can use the key as it is.</summary>
     public override X509Certificate2 PrepareForTls(X509Certificate2 certificate) => certificate;
 

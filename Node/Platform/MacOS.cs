@@ -6,6 +6,9 @@ namespace DistDb.Node.Platform;
 /// <summary>macOS.</summary>
 internal sealed class MacOS : Unix
 {
+    /// <summary>Reads <c>CLOCK_MONOTONIC_RAW</c>.</summary>
+    public override TimeSpan Uptime => LibC.ReadClock(4);
+
     public override string LibraryExtension => ".dylib";
 
     /// <summary>Here, fsync leaves the data in the drive's cache. It is used only on file systems without more, such as SMB.</summary>

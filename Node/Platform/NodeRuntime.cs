@@ -18,6 +18,9 @@ internal class NodeRuntime(TimeProvider time)
     /// <summary>The clock for all timeouts, and for the time of log entries.</summary>
     public TimeProvider Time { get; } = time;
 
+    /// <inheritdoc cref="HostSystem.Uptime"/>
+    public virtual TimeSpan Uptime => HostSystem.Current.Uptime;
+
     /// <summary>The number of threads that can compute at the same time.</summary>
     public virtual int ProcessorCount => Environment.ProcessorCount;
 

@@ -106,10 +106,11 @@ internal sealed record InstallSnapshot(NodeId From, NodeId To, Term Term, LogInd
 
 /// <summary>A follower requests an index for a linearizable local read (thesis §6.4).</summary>
 /// <param name="Context">The follower's id for the request, returned in the response.</param>
-internal sealed record ReadIndexRequest(NodeId From, NodeId To, Term Term, long Context) : Message(From, To, Term);
+internal sealed record ReadIndexRequest(NodeId From, NodeId To, Term Term, long Context, bool WantsLease = false) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="ReadIndexRequest"/>. A node that has applied <paramref name="Index"/> may answer the read.</summary>
-internal sealed record ReadIndexResponse(NodeId From, NodeId To, Term Term, long Context, LogIndex Index) : Message(From, To, Term);
+internal sealed record ReadIndexResponse(NodeId From, NodeId To, Term Term, long Context, LogIndex Index, bool IsLease = false)
+    : Message(From, To, Term);
 
 /// <summary>The leader requests that a follower start an election immediately (thesis §3.10).</summary>
 internal sealed record TimeoutNow(NodeId From, NodeId To, Term Term) : Message(From, To, Term);

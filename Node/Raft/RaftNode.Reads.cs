@@ -10,8 +10,20 @@ internal sealed partial class RaftNode
     private readonly Queue<PendingRead> _pendingReads = new();
 
     // Reads that arrived before this leader committed an entry of its term. Until then it may not know the latest commit index.
-    private readonly List<(NodeId From, long Context)> _earlyReads = [];
+    private readonly List<(NodeId From, long Context, bool WantsLease)> _earlyReads = [];
     private long _readRound;
+
+    // Null unless this node leads, and its owner has a clock.
+    private LeaseHolders? _leases;
+
+    /// <summary>
+    /// The time for leases; null if no node of the cluster uses any. The owner must read its clock after the next inputs have arrived.
+    /// Ticks would not do: those of a pause are caught up at once, and would end a wait that has only just begun.
+    /// </summary>
+    public TimeSpan? Now { get; set; }
+
+    /// <summary>Whether a commit may wait for the end of a lease, which no message will report.</summary>
+    private bool WaitsForLease => _leases?.OnMajority > CommitIndex;
 
     /// <summary>
     /// Requests an index for a linearizable read. The result is in <see cref="Ready.Reads"/> with <paramref name="context"/>. It never
@@ -19,12 +31,13 @@ internal sealed partial class RaftNode
     /// </summary>
     /// <param name="context">Must be unique, also across restarts of this node. It is the only identification of the response, and a late
     /// response must not confirm a new read.</param>
-    public bool RequestRead(long context)
+    /// <param name="wantsLease">Whether to ask for a lease too. All nodes that can become the leader must know leases.</param>
+    public bool RequestRead(long context, bool wantsLease = false)
     {
         CheckNotBusy();
         if (Role == Role.Leader)
         {
-            BeginRead(Id, context);
+            BeginRead(Id, context, wantsLease);
             return true;
         }
 
@@ -33,7 +46,8 @@ internal sealed partial class RaftNode
             return false;
         }
 
-        _earlyMessages.Add(new ReadIndexRequest(Id, leader, Term, context));
+        // A node that may not vote may have lost its log, and with it entries that the leader takes for confirmed.
+        _earlyMessages.Add(new ReadIndexRequest(Id, leader, Term, context, wantsLease && MayVote));
         return true;
     }
 
@@ -41,28 +55,43 @@ internal sealed partial class RaftNode
     {
         if (Role == Role.Leader)
         {
-            BeginRead(m.From, m.Context);
+            BeginRead(m.From, m.Context, m.WantsLease);
         }
     }
 
-    private void BeginRead(NodeId from, long context)
+    private void BeginRead(NodeId from, long context, bool wantsLease)
     {
         if (CommitIndex < TermStart)
         {
-            _earlyReads.Add((from, context));
+            _earlyReads.Add((from, context, wantsLease));
             return;
         }
 
+        // The hold begins now, not with the answer. Otherwise the holder could lack an entry that is committed during the round.
+        var read = new ReadState(context, CommitIndex, wantsLease && TryGrantLease(from));
         if (IsSingleVoter)
         {
-            AnswerRead(from, context, CommitIndex);
+            AnswerRead(from, read);
             return;
         }
 
         _readRound++;
-        _pendingReads.Enqueue(new(from, context, CommitIndex, _readRound));
+        _pendingReads.Enqueue(new(from, read, _readRound));
         BroadcastHeartbeat();
     }
+
+    /// <summary>A learner gets only committed entries, so no commit can wait for it.</summary>
+    private bool TryGrantLease(NodeId reader) =>
+        _leases is not null
+        && (
+            reader == Id
+            || (
+                _voters.Contains(reader)
+                && _progress[reader] is { MayVote: true, IsFull: false } progress
+                && progress.MatchIndex >= CommitIndex
+                && _leases.TryGrant(reader, Now!.Value)
+            )
+        );
 
     private void StartDeferredReads()
     {
@@ -71,11 +100,11 @@ internal sealed partial class RaftNode
             return;
         }
 
-        (NodeId From, long Context)[] waiting = [.. _earlyReads];
+        var waiting = _earlyReads.ToList();
         _earlyReads.Clear();
-        foreach (var (from, context) in waiting)
+        foreach (var (from, context, wantsLease) in waiting)
         {
-            BeginRead(from, context);
+            BeginRead(from, context, wantsLease);
         }
     }
 
@@ -100,19 +129,19 @@ internal sealed partial class RaftNode
             }
 
             _pendingReads.Dequeue();
-            AnswerRead(read.From, read.Context, read.Index);
+            AnswerRead(read.From, read.State);
         }
     }
 
-    private void AnswerRead(NodeId from, long context, LogIndex index)
+    private void AnswerRead(NodeId from, ReadState read)
     {
         if (from == Id)
         {
-            _reads.Add(new(context, index));
+            _reads.Add(read);
         }
         else
         {
-            _earlyMessages.Add(new ReadIndexResponse(Id, from, Term, context, index));
+            _earlyMessages.Add(new ReadIndexResponse(Id, from, Term, read.Context, read.Index, read.IsLease));
         }
     }
 
@@ -120,8 +149,8 @@ internal sealed partial class RaftNode
     {
         _pendingReads.Clear();
         _earlyReads.Clear();
-        _readRound = 0;
+        (_readRound, _leases) = (0, null);
     }
 
-    private readonly record struct PendingRead(NodeId From, long Context, LogIndex Index, long Round);
+    private readonly record struct PendingRead(NodeId From, ReadState State, long Round);
 }

@@ -89,6 +89,10 @@ internal sealed partial class RaftNode
             _progress.Add(peer.Id, new(_log.LastIndex.Next));
         }
 
+        // This leader does not know who has a lease. But a majority has confirmed each one before it voted, so each began before now. If
+        // its log is empty, no leader has committed anything, and so none has granted a lease.
+        _leases = Now is { } now ? new(earlierEndAt: _log.LastIndex == LogIndex.Zero ? now : now + LeaseHolders.HoldTime) : null;
+
         // A leader may commit entries of earlier terms only together with one of its own (see AdvanceCommitIndex). Without this empty
         // entry, a write that the previous leader has acknowledged would stay invisible until some client writes again.
         TermStart = _log.LastIndex.Next;
@@ -123,6 +127,11 @@ internal sealed partial class RaftNode
             {
                 return;
             }
+        }
+
+        if (WaitsForLease)
+        {
+            AdvanceCommitIndex();
         }
 
         DropRemovedNodes();
@@ -214,6 +223,7 @@ internal sealed partial class RaftNode
         }
 
         var reached = new LogIndex(Quorum.Reached(match));
+        reached = _leases?.Limit(reached, _progress, Now!.Value) ?? reached;
 
         // An entry of an earlier term is not safe just because a majority has it. Say node 2 once led a later term, and wrote another entry
         // at that index before it failed. Its log counts as newer, so it can still be elected, and overwrite the entry. Once an entry of

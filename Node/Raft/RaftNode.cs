@@ -128,8 +128,9 @@ internal sealed partial class RaftNode
     public int TicksUntilDue =>
         Math.Max(
             1,
-            Role == Role.Leader
-                ? Math.Min(_options.HeartbeatTicks - _heartbeatElapsed, _options.ElectionTimeoutTicksMin - _electionElapsed)
+            WaitsForLease ? 1
+                : Role == Role.Leader
+                    ? Math.Min(_options.HeartbeatTicks - _heartbeatElapsed, _options.ElectionTimeoutTicksMin - _electionElapsed)
                 : ElectionTimeoutTicks - _electionElapsed
         );
 
@@ -209,7 +210,7 @@ internal sealed partial class RaftNode
                 OnReadIndexRequest(m);
                 break;
             case ReadIndexResponse m:
-                _reads.Add(new(m.Context, m.Index));
+                _reads.Add(new(m.Context, m.Index, m.IsLease));
                 break;
             case TimeoutNow:
                 OnTimeoutNow();

@@ -50,4 +50,5 @@ internal sealed record Refusal(NodeId Peer, string Reason);
 /// <summary>A confirmed read.</summary>
 /// <param name="Context">The value passed to <see cref="RaftNode.RequestRead"/>.</param>
 /// <param name="Index">The index that must be applied before reading.</param>
-internal readonly record struct ReadState(long Context, LogIndex Index);
+/// <param name="IsLease">Whether this node has a lease, which counts from its request (<see cref="LeaseHolders"/>).</param>
+internal readonly record struct ReadState(long Context, LogIndex Index, bool IsLease = false);

@@ -280,6 +280,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Health,
                 Availability,
                 Staleness.ReadIndexAsync,
+                Raft.LeasedIndexAsync,
                 Staleness.Measure,
                 options.RequestTimeout,
                 time

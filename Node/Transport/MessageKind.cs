@@ -20,6 +20,8 @@ internal enum MessageKind : byte
     InstallSnapshot = 11,
 
     // Never reuse 12 to 14: a read replica of 0.4 sends them if it has the option --upstream.
+    LeaseRequest = 15,
+    LeaseResponse = 16,
 
     // Messages of the replica.
     ForwardedWrite = 20,

@@ -20,6 +20,8 @@ namespace DistDb.Node.Transport;
 ///  9 ReadIndexResponse      term context index
 /// 10 TimeoutNow             term
 /// 11 InstallSnapshot        term base-index base-term read-round
+/// 15 LeaseRequest           as 8, and asks for a lease (from protocol 18)
+/// 16 LeaseResponse          as 9, and grants it
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command token-id:optional text as-of (-1 for none)
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-detached:bool predecessor
 /// 21 WriteRefused           write-id term failure
@@ -495,11 +497,11 @@ internal static class PeerMessageCodec
                 writer.WriteBool(m.MayVote);
                 break;
             case ReadIndexRequest m:
-                Begin(MessageKind.ReadIndexRequest);
+                Begin(m.WantsLease ? MessageKind.LeaseRequest : MessageKind.ReadIndexRequest);
                 writer.WriteSigned(m.Context);
                 break;
             case ReadIndexResponse m:
-                Begin(MessageKind.ReadIndexResponse);
+                Begin(m.IsLease ? MessageKind.LeaseResponse : MessageKind.ReadIndexResponse);
                 writer.WriteSigned(m.Context);
                 writer.WriteSigned(m.Index.Value);
                 break;
@@ -522,7 +524,7 @@ internal static class PeerMessageCodec
         var kind = (MessageKind)reader.ReadByte();
         switch (kind)
         {
-            case <= MessageKind.InstallSnapshot:
+            case <= MessageKind.InstallSnapshot or MessageKind.LeaseRequest or MessageKind.LeaseResponse:
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
             case MessageKind.ForwardedWrite:
@@ -681,6 +683,8 @@ internal static class PeerMessageCodec
             ),
             MessageKind.ReadIndexRequest => new ReadIndexRequest(from, to, term, reader.ReadSigned()),
             MessageKind.ReadIndexResponse => new ReadIndexResponse(from, to, term, reader.ReadSigned(), ReadIndex(ref reader)),
+            MessageKind.LeaseRequest => new ReadIndexRequest(from, to, term, reader.ReadSigned(), WantsLease: true),
+            MessageKind.LeaseResponse => new ReadIndexResponse(from, to, term, reader.ReadSigned(), ReadIndex(ref reader), IsLease: true),
             MessageKind.TimeoutNow => new TimeoutNow(from, to, term),
             MessageKind.InstallSnapshot => new InstallSnapshot(
                 from,

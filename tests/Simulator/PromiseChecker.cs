@@ -83,6 +83,7 @@ internal sealed class PromiseChecker
     public void CheckMessage(Letter letter)
     {
         _log.Check(letter);
+        CheckLeases();
         if (letter.Raft is { } message && _messages.Check(message) is { } finding)
         {
             _cluster.Fail(finding);
@@ -149,7 +150,7 @@ internal sealed class PromiseChecker
         }
 
         See(start, index);
-        if (consistency.IsStrong)
+        if (consistency is { IsStrong: true, MayUseLease: false })
         {
             RequireMajoritySince(start, "a strong read");
         }
@@ -205,6 +206,7 @@ internal sealed class PromiseChecker
         }
 
         _watches.ForEach(watch => watch.Look());
+        CheckLeases();
         CheckDurability();
         foreach (var node in _cluster.Running.Where(node => !_cluster.Machines[node.Id.Value].Clock.IsFrozen))
         {
@@ -212,6 +214,28 @@ internal sealed class PromiseChecker
             CheckTruncation(node);
             CheckInstalled(node);
             CheckReadiness(node);
+        }
+    }
+
+    /// <summary>
+    /// A node with a lease would read all that any node has committed. Clients rarely read within the few milliseconds in which a broken
+    /// rule shows, so this is checked at each message: a leader sends some with each commit. It includes frozen nodes, which may wake at
+    /// any time.
+    /// </summary>
+    private void CheckLeases()
+    {
+        foreach (var node in _cluster.Running)
+        {
+            if (node.Replica.Raft.Lease.FindIndex() is { } leased)
+            {
+                var index = LogIndex.Max(leased, node.Replica.Raft.CommitIndex);
+                if (_cluster.Running.Max(other => other.Replica.Raft.CommitIndex) is var committed && committed > index)
+                {
+                    _cluster.Fail($"Under its lease, node {node.Id} would read at entry {index}, after {committed} was committed.");
+                }
+
+                Require(node.Replica.Applied.Rules.Protocol == ProtocolVersion.Current, "A node has a lease before the upgrade.");
+            }
         }
     }
 

@@ -281,6 +281,9 @@ internal sealed class RandomCluster : SimulatedCluster
         return result as QueryResult.Done;
     }
 
+    /// <summary>One of the levels that see all acknowledged writes.</summary>
+    public ReadConsistency DrawLinearizable() => new(IsStrong: true) { MayUseLease = Settings.UsesLeases && Random.Next(4) > 0 };
+
     /// <summary>Sends a strong query to random nodes, until one of them answers it.</summary>
     public async Task<QueryResult.Done> QueryUntilDoneAsync(string database, string sql)
     {

@@ -22,6 +22,12 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
     /// <summary>How often something that waits for a frozen process looks again.</summary>
     public static TimeSpan ThawCheckInterval { get; } = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>How long the machine has slept. Only <see cref="Uptime"/> includes that.</summary>
+    public TimeSpan Slept { get; set; }
+
+    /// <summary>The clock for leases.</summary>
+    public TimeSpan Uptime => _uptime + (loop.Now * rate) + Slept;
+
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
     public override long GetTimestamp()

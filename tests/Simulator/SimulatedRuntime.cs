@@ -14,6 +14,8 @@ internal sealed class SimulatedRuntime(EventLoop loop, SimulatedClock clock, Sim
     /// <summary>The longest time between two calls of <see cref="AllowPreemption"/>: a step of a worker, or 1,000 instructions.</summary>
     public TimeSpan SliceTimeMax { get; set; } = UsualSliceTimeMax;
 
+    public override TimeSpan Uptime => clock.Uptime;
+
     public override int ProcessorCount => 2;
 
     protected override TaskScheduler Scheduler { get; } = new EventScheduler(loop);

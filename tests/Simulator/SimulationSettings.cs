@@ -24,6 +24,9 @@ internal sealed record SimulationSettings
     /// <summary>Multiplies the pauses of the clients. A quiet cluster has other rare cases than a busy one, and is cheaper.</summary>
     public required int PauseFactor { get; init; }
 
+    /// <summary>Whether clients read with leases. Commits then wait for most followers, which makes other rare cases rarer.</summary>
+    public required bool UsesLeases { get; init; }
+
     public required ReplicationOptions Replication { get; init; }
 
     public required int ReaderCount { get; init; }
@@ -39,6 +42,7 @@ internal sealed record SimulationSettings
             Archives = random.Next(4) == 0,
             BeginsPostponed = random.Next(3) == 0,
             PauseFactor = random.Pick(1, 3, 3, 10),
+            UsesLeases = random.Next(2) == 0,
             ReaderCount = random.Pick(1, 4),
             OpenDatabasesMax = random.Pick(2, 1000, 1000),
             Replication = new()

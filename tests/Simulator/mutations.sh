@@ -51,10 +51,20 @@ mutate founder-does-not-listen Replication/Members/FormationWatch.cs '&& !cluste
 mutate hanging-disk-leads Disk/DiskWatch.cs 'bool IsHanging =>' 'bool IsHanging => false; public bool Unused =>'
 mutate ready-without-vote Replication/Status/NodeReadiness.cs '&& !availability.AwaitsVote' ''
 mutate ready-while-behind Replication/Status/NodeReadiness.cs '&& trips.AreInTime;' ';'
-mutate read-joins-round Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1)' '(waiter, _round)'
+mutate read-joins-round Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, _round,'
 mutate refusal-without-fence ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(Fence(' \
   'if (left < TimeSpan.Zero) await AttemptAsync(Fence('
 mutate failed-key-unused Api/Hrana/UnusedKeys.cs 'key is not null && _keys' 'false && _keys'
+
+# Broken rules of leases.
+lease=Replication/Consensus/ReadLease.cs
+mutate lease-counts-from-answer $lease 'new(askedAt +' 'new(runtime.Uptime +'
+mutate lease-of-earlier-round Replication/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' ''
+mutate lease-not-held Raft/LeaseHolders.cs 'limit = LogIndex.Min(limit, match);' ''
+mutate lease-ignores-drift Raft/LeaseHolders.cs 'FromMilliseconds(64)' 'FromMilliseconds(50)'
+mutate lease-ignores-confirmed $lease 'Interlocked.Read(ref _confirmed)' '0'
+mutate lease-of-earlier-term Raft/LeaseHolders.cs 'now < earlierEndAt' 'false'
+mutate lease-before-upgrade $lease '_isAllowed && ' ''
 
 # Broken rules of numbered ids.
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'
@@ -69,7 +79,7 @@ mutate offline-ignores-results Commands/GeneratedKeys.cs 'FindDifference(results
 loop=Replication/Consensus/RaftLoop.cs
 mutate messages-before-write $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(ready.Messages))'
 mutate uncommitted-applied $loop 'PublishCommit(ready.CommitIndex);' 'PublishCommit(_storage.LastIndex);'
-mutate reads-unconfirmed $loop '_reads.Add(waiter);' 'if (_leadership.IsLeader) waiter.TrySetResult(CommitIndex); else _reads.Add(waiter);'
+mutate reads-unconfirmed $loop '_reads.Add(' 'if (_leadership.IsLeader) waiter.TrySetResult(CommitIndex); else _reads.Add('
 mutate log-not-synced Storage/DiskFile.cs 'void Sync() =>' 'void Sync() { } void Unused() =>'
 mutate databases-not-synced Database/Files/DatabaseFile.cs 'FileSync.Sync(log, path + "-wal");' ''
 mutate restart-commits-all Replication/Replica.cs 'LogIndex.Max(committed, Log.CommitIndex)' 'Log.LastIndex'

@@ -50,6 +50,9 @@ internal enum CallOptions : byte
 
     /// <summary>A deferred transaction takes the write lock at its first write.</summary>
     LocksAtFirstWrite = 16,
+
+    /// <summary>With <see cref="Strong"/>: the node may rely on its lease.</summary>
+    Leased = 32,
 }
 
 /// <summary>

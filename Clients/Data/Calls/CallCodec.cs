@@ -9,7 +9,12 @@ namespace DistDb.Data.Calls;
 internal static class CallCodec
 {
     private const CallOptions AllOptions =
-        CallOptions.Strong | CallOptions.Offline | CallOptions.WithoutForeignKeys | CallOptions.Schema | CallOptions.LocksAtFirstWrite;
+        CallOptions.Strong
+        | CallOptions.Offline
+        | CallOptions.WithoutForeignKeys
+        | CallOptions.Schema
+        | CallOptions.LocksAtFirstWrite
+        | CallOptions.Leased;
 
     /// <summary>Writes a call.</summary>
     public static void Write(WireWriter writer, Call call)

@@ -78,7 +78,9 @@ internal sealed class CallConnection : IFrameReceiver
     {
         cancellation.ThrowIfCancellationRequested();
         var message = new WireWriter();
-        CallCodec.Write(message, call);
+
+        // A node of version 0.4 would close the connection for an unknown option. It gets a strong read.
+        CallCodec.Write(message, ClusterId is null ? call with { Options = call.Options & ~CallOptions.Leased } : call);
         if (Add() is not { } pending)
         {
             return null;

@@ -346,8 +346,7 @@ internal sealed class Execution
 
         // Otherwise the cluster of a new database would depend on whether this process has already followed the connection's own.
         var route = statement.IsAboutDatabase ? new(_connection.Cluster, _connection.Database, follows: false) : Route;
-        var options = _connection.Consistency == DistDbConsistency.Strong ? CallOptions.Strong : default;
-        var call = NewCall(route, kind, [statement.ForCall()], options);
+        var call = NewCall(route, kind, [statement.ForCall()], _connection.ReadOptions);
         try
         {
             var answer =

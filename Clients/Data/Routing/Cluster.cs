@@ -25,14 +25,17 @@ internal sealed class Cluster
 
     private readonly Uri[] _servers;
     private readonly LeaderFinder _leader;
+    private readonly NearbyNode? _nearby;
     private int _current;
     private long _index;
 
     /// <param name="servers">The addresses of the nodes. Requests begin with the first.</param>
     /// <param name="http">Sends the requests.</param>
     /// <param name="trusted">The nodes of other clusters to which databases may move; null or empty to follow none.</param>
-    public Cluster(Uri[] servers, NodeHttp http, Uri[]? trusted = null)
+    /// <param name="prefersNearby">Whether a server on this machine is preferred. Tools use the node that their user has chosen.</param>
+    public Cluster(Uri[] servers, NodeHttp http, Uri[]? trusted = null, bool prefersNearby = false)
     {
+        _nearby = prefersNearby && servers.Length > 1 ? new(servers, IsReadyAsync, TimeProvider.System) : null;
         Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, http.For(others))) : null;
         _servers = servers;
         Http = http;
@@ -85,7 +88,13 @@ internal sealed class Cluster
                 settings.Ca,
                 string.Join<Uri>(',', settings.TrustedServers)
             ),
-            key => new(settings.Servers, new(HttpClients.Of(key.Ca), key.Token, settings.Servers), settings.TrustedServers)
+            key =>
+                new(
+                    settings.Servers,
+                    new(HttpClients.Of(key.Ca), key.Token, settings.Servers),
+                    settings.TrustedServers,
+                    prefersNearby: true
+                )
         );
 
     /// <summary>Creates the state for the connections of a data source with its own handler.</summary>
@@ -186,6 +195,7 @@ internal sealed class Cluster
                 MayWrite = call.Id is not null,
                 Id = call.Id,
                 PrefersLeader = PrefersLeader(call),
+                PrefersNearby = RunsAtAnyNode(call),
                 WaitsForTurn = waitsForTurn,
                 MayBeDone = mayBeDone,
             },
@@ -221,7 +231,7 @@ internal sealed class Cluster
         long? firstFailure = null;
         Uri? next = null;
         var current = Volatile.Read(ref _current);
-        var turn = (request.PrefersLeader ? _leader.Place : null) ?? current;
+        var turn = (request.PrefersNearby ? _nearby?.Find() : null) ?? (request.PrefersLeader ? _leader.Place : null) ?? current;
         var beganAtCurrent = turn == current;
         for (var tries = 0; ; )
         {
@@ -244,7 +254,7 @@ internal sealed class Cluster
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
-                _leader.Forget(place);
+                Forget(place);
                 throw Explain(request, TimedOut(server, request, reported), mayBeDone: true);
             }
 
@@ -254,7 +264,7 @@ internal sealed class Cluster
                 && failure.Code is not (ErrorCodes.NotMaster or ErrorCodes.Overloaded or ErrorCodes.Moving)
             )
             {
-                _leader.Forget(place);
+                Forget(place);
             }
 
             firstFailure ??= Time.GetTimestamp();
@@ -440,7 +450,32 @@ internal sealed class Cluster
             )
         );
 
-    private static bool PrefersLeader(Call call) => call.Kind is CallKind.Exec or CallKind.Batch or CallKind.Begin;
+    private static bool PrefersLeader(Call call) =>
+        call.Kind is CallKind.Exec or CallKind.Batch or CallKind.Begin || call.Has(CallOptions.Strong);
+
+    /// <summary>Whether a follower executes its statements without asking the leader for each.</summary>
+    private static bool RunsAtAnyNode(Call call) =>
+        !call.Has(CallOptions.Offline | CallOptions.Schema)
+        && call switch
+        {
+            { Kind: CallKind.Query or CallKind.Run } => call.Has(CallOptions.Leased) || !call.Has(CallOptions.Strong),
+            { Kind: CallKind.Begin, Mode: TransactionMode.Immediate or TransactionMode.ReadOnly } => true,
+            _ => call.Has(CallOptions.LocksAtFirstWrite),
+        };
+
+    private void Forget(int place)
+    {
+        _leader.Forget(place);
+        _nearby?.Forget(place);
+    }
+
+    private async Task<bool> IsReadyAsync(Uri server)
+    {
+        using var limit = new CancellationTokenSource(ConnectionLimits.FailoverSilence);
+        Task asking = Http.SendAsync(server, HttpMethod.Get, "/health/ready", limit.Token);
+        await asking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return asking.IsCompletedSuccessfully;
+    }
 
     /// <summary>Finds the node id of a server; null if it does not respond with one.</summary>
     private async Task<int?> FindIdAsync(int place)

@@ -16,6 +16,9 @@ internal sealed record ServerRequest(TimeSpan Timeout)
     /// <summary>Whether other nodes must forward the request, or those that follow it, to the leader.</summary>
     public bool PrefersLeader { get; init; }
 
+    /// <summary>Whether a node on this machine is better still.</summary>
+    public bool PrefersNearby { get; init; }
+
     /// <summary>Replaces <see cref="Cluster.RetryTimeMax"/>, for a request whose one attempt may take long; or null.</summary>
     public TimeSpan? RetryTimeMax { get; init; }
 

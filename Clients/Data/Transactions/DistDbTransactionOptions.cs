@@ -20,8 +20,8 @@ public sealed record DistDbTransactionOptions
     /// <summary>Whether a deferred transaction takes the write lock at its first write, as in SQLite.</summary>
     internal bool LocksAtFirstWrite { get; init; }
 
-    /// <summary>Whether its snapshot has every write that was acknowledged before it began.</summary>
-    internal bool IsStrong { get; init; }
+    /// <summary>The consistency of its snapshot.</summary>
+    internal Calls.CallOptions ReadOptions { get; init; }
 
     /// <summary>How long it may last; null for the nodes' limit.</summary>
     internal TimeSpan? Duration { get; init; }

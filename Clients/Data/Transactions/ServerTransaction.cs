@@ -269,7 +269,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 (_options.ForeignKeys ? default : CallOptions.WithoutForeignKeys)
                 | (_options.Schema ? CallOptions.Schema : default)
                 | (_options is { LocksAtFirstWrite: true, Mode: DistDbTransactionMode.Deferred } ? CallOptions.LocksAtFirstWrite : default)
-                | (_options.IsStrong ? CallOptions.Strong : default),
+                | _options.ReadOptions,
             DurationMs = _options.Duration is { } duration ? Cluster.ToTimeoutMs(duration) : 0,
             MinIndex = minIndex,
             Counters = session.Counters,

@@ -35,7 +35,7 @@ internal static class CallRequests
             Database = call.Database,
             Id = call.Id,
             Consistency =
-                call.Has(CallOptions.Strong) ? "strong"
+                call.Has(CallOptions.Strong) ? (call.Has(CallOptions.Leased) ? "leased" : "strong")
                 : call.Has(CallOptions.Offline) ? "tentative"
                 : null,
             MinIndex = call.MinIndex,
@@ -67,6 +67,7 @@ internal static class CallRequests
                         KeepsAlive = true,
                         LocksAtFirstWrite = call.Has(CallOptions.LocksAtFirstWrite),
                         IsStrong = call.Has(CallOptions.Strong),
+                        MayUseLease = call.Has(CallOptions.Leased),
                         WithoutForeignKeys = call.Has(CallOptions.WithoutForeignKeys),
                         NeedsMaster = call.Has(CallOptions.Schema),
 

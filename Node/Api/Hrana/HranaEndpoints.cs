@@ -11,7 +11,7 @@ namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
 /// Hrana over HTTP, libSQL's protocol, in JSON: <c>POST /v2/pipeline</c>, <c>/v3/pipeline</c> and <c>/v3/cursor</c> for <c>main</c>, and
-/// under <c>/db/{database}</c> for any database. Reads are strong, except under <c>/db/{database}/local</c>.
+/// under <c>/db/{database}</c> for any database. Reads are leased, except under <c>/db/{database}/{consistency}</c>.
 /// </summary>
 internal static class HranaEndpoints
 {
@@ -28,7 +28,7 @@ internal static class HranaEndpoints
         }
 
         // libSQL's clients accept no options in a URL's query.
-        MapStreams(routes.MapGroup("/db/{database}/local").WithMetadata(new HranaRequest.LocalReads()), "");
+        MapStreams(routes, "/db/{database}/{consistency}");
         routes.MapPost("/db/{version}/{operation}", ExplainMissingSlashAsync).IsOpenToAll();
     }
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
+using DistDb.Node.Replication.Reads;
 
 namespace DistDb.Node.Api.Hrana;
 
@@ -30,8 +31,8 @@ internal sealed record HranaRequest(
     /// <summary>The idempotency key for a write or transaction that begins at the current statement, or null.</summary>
     public string? StatementKey => Key is null ? null : Key + Position;
 
-    /// <summary>Whether reads may miss writes that other nodes have acknowledged.</summary>
-    public bool ReadsLocally { get; init; }
+    /// <summary>How current reads must be.</summary>
+    public ReadConsistency Consistency { get; init; } = ReadConsistency.Leased;
 
     /// <summary>Whether the stream is closed after this request, which may be a batch or a sequence.</summary>
     public bool EndsStream { get; init; }
@@ -67,9 +68,14 @@ internal sealed record HranaRequest(
                     $"A request can have one {KeyHeader} of 1 to {KeyLengthMax} characters, without a slash. Nothing was done."
                 ),
             },
-            ReadsLocally = context.GetEndpoint()?.Metadata.GetMetadata<LocalReads>() is not null,
+            Consistency = context.GetRouteValue("consistency") switch
+            {
+                null or "leased" => ReadConsistency.Leased,
+                "strong" => new(IsStrong: true),
+                "local" => default,
+                var other => throw new HranaException(
+                    $"Unknown consistency \"{other}\" in the URL; use local, leased or strong. Nothing was done."
+                ),
+            },
         };
-
-    /// <summary>Marks the routes whose requests read locally.</summary>
-    public sealed class LocalReads;
 }

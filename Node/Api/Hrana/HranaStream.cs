@@ -358,7 +358,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return new ReadOutcome.Failed(Doubt ?? _loss);
         }
 
-        if (await CatchUpAsync(request, isStrong: IsAutocommit && !request.ReadsLocally) is { } behind)
+        if (await CatchUpAsync(request, isStrong: IsAutocommit && request.Consistency.IsStrong) is { } behind)
         {
             return new ReadOutcome.Failed(behind);
         }
@@ -646,7 +646,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         var readsHere = statement.Control is { } control
             ? control is { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.Immediate }
             : statement is { IsOfSession: false, IsRead: true };
-        var isStrong = readsHere && _transaction is null && !request.ReadsLocally;
+        var isStrong = readsHere && _transaction is null && request.Consistency.IsStrong;
         return Doubt ?? await CatchUpAsync(request, isStrong);
     }
 

@@ -46,6 +46,9 @@ internal sealed record QueryRequest
 
     public bool IsStrong { get; init; }
 
+    /// <inheritdoc cref="Replication.Reads.ReadConsistency.MayUseLease"/>
+    public bool MayUseLease { get; init; }
+
     /// <summary>Whether a read also sees the outbox.</summary>
     public bool IsTentative { get; init; }
 

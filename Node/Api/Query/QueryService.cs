@@ -91,6 +91,7 @@ internal sealed class QueryService(
         };
         var consistency = new ReadConsistency(request.IsStrong, new(request.MinIndex), request.StalenessMax)
         {
+            MayUseLease = request.MayUseLease,
             IsTentative = request.IsTentative,
         };
         var read = await reads.QueryAsync(request.Database.Value, statement, consistency, limits, cancellation);

@@ -83,9 +83,9 @@ internal sealed class RequestFields(CommandKind kind)
     public QueryRequest ToRequest()
     {
         _ = RequireValidId(Id);
-        if (Consistency is not (null or "local" or "strong" or "tentative"))
+        if (Consistency is not (null or "local" or "leased" or "strong" or "tentative"))
         {
-            throw StrictJson.Bad($"Unknown consistency \"{Consistency}\"; use \"local\", \"strong\" or \"tentative\".");
+            throw StrictJson.Bad($"Unknown consistency \"{Consistency}\"; use \"local\", \"leased\", \"strong\" or \"tentative\".");
         }
 
         if (IsOffline && !Waits)
@@ -106,7 +106,8 @@ internal sealed class RequestFields(CommandKind kind)
             Counters = Counters,
             IsDetached = !Waits,
             IsOffline = IsOffline,
-            IsStrong = Consistency == "strong",
+            IsStrong = Consistency is "strong" or "leased",
+            MayUseLease = Consistency == "leased",
             IsTentative = Consistency == "tentative",
             MinIndex = MinIndex,
             StalenessMax = StalenessMaxMs is { } staleness ? TimeSpan.FromMilliseconds(staleness) : null,

@@ -147,8 +147,9 @@ internal static class TransactionStepsParser
             "consistency" => StrictJson.ReadOptionalText(ref reader, name) switch
             {
                 null or "local" => begin,
+                "leased" => begin with { IsStrong = true, MayUseLease = true },
                 "strong" => begin with { IsStrong = true },
-                var other => throw StrictJson.Bad($"Unknown consistency \"{other}\"; use local or strong. Nothing was done."),
+                var other => throw StrictJson.Bad($"Unknown consistency \"{other}\"; use local, leased or strong. Nothing was done."),
             },
             "min_index" => begin with { MinIndex = new(StrictJson.ReadCount(ref reader, name, "a log index") ?? 0) },
             _ => throw StrictJson.Bad(

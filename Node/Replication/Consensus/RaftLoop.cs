@@ -117,10 +117,19 @@ internal sealed class RaftLoop : IDisposable
         _leadership = new(core.Term, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
         _commitIndex = core.CommitIndex.Value;
         _view = BuildView(isNew: false);
-        _reads = new(core, roundTicksMax: 2 * options.Raft.HeartbeatTicks, firstContext: options.Runtime.NextRandom(long.MaxValue / 2));
+        Lease = new(options.Runtime);
+        _reads = new(
+            core,
+            Lease,
+            roundTicksMax: 2 * options.Raft.HeartbeatTicks,
+            firstContext: options.Runtime.NextRandom(long.MaxValue / 2)
+        );
     }
 
     public Leadership Leadership => Volatile.Read(ref _leadership);
+
+    /// <inheritdoc cref="ReadLease"/>
+    public ReadLease Lease { get; }
 
     /// <summary>Whether the log has just had no room for entries, and takes none now.</summary>
     public bool IsFull => _time.GetTickMs() < Interlocked.Read(ref _fullUntilMs);
@@ -263,11 +272,21 @@ internal sealed class RaftLoop : IDisposable
     /// <summary>
     /// Returns an index: once this node has applied it, a local read is linearizable. Waits for a leader and a majority until cancelled.
     /// </summary>
-    public async Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken)
+    public Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken) => WaitForReadAsync(leased: null, cancellationToken);
+
+    /// <summary>Like <see cref="ReadIndexAsync"/>, but without a round while this node has a lease. That relies on clocks.</summary>
+    public Task<LogIndex> LeasedIndexAsync(CancellationToken cancellationToken)
+    {
+        Lease.Want();
+        var leased = Lease.FindIndex();
+        return leased <= CommitIndex ? Task.FromResult(CommitIndex) : WaitForReadAsync(leased, cancellationToken);
+    }
+
+    private async Task<LogIndex> WaitForReadAsync(LogIndex? leased, CancellationToken cancellationToken)
     {
         var waiter = _options.Runtime.NewCompletion<LogIndex>();
         using var registration = cancellationToken.Register(() => waiter.TrySetCanceled(cancellationToken));
-        Post(new ReadInput(waiter));
+        Post(new ReadInput(waiter, leased));
         return await waiter.Task;
     }
 
@@ -314,6 +333,7 @@ internal sealed class RaftLoop : IDisposable
     private long RunPass()
     {
         _inputs = _inbox.Drain(_inputs);
+        _core.Now = _options.Runtime.Uptime;
         var tickLength = (long)(_options.TickInterval.TotalSeconds * _time.TimestampFrequency);
         var elapsed = (int)Math.Min((_time.GetTimestamp() - _tickedAt) / tickLength, int.MaxValue);
         _tickedAt += elapsed * tickLength;
@@ -341,7 +361,7 @@ internal sealed class RaftLoop : IDisposable
         StoreCommitIndex();
 
         // Ticks without any effect do not wake an idle node.
-        _dueTicks = Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
+        _dueTicks = _reads.NeedsTicks ? 1 : Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
         return _tickedAt + (_dueTicks * tickLength);
     }
 
@@ -510,8 +530,11 @@ internal sealed class RaftLoop : IDisposable
                 break;
             case AllowVotingInput or ClusterIdInput:
                 break;
-            case ReadInput { Waiter: var waiter }:
-                _reads.Add(waiter);
+            case ReadInput(var waiter, var leased) when leased <= CommitIndex:
+                waiter.TrySetResult(CommitIndex);
+                break;
+            case ReadInput(var waiter, var leased):
+                _reads.Add(waiter, leased);
                 break;
             case TransferInput { Done: var done }:
                 FollowerState[] successors =
@@ -584,6 +607,9 @@ internal sealed class RaftLoop : IDisposable
             Interlocked.Exchange(ref _fastSyncEndedAt, _time.GetElapsedTime(started, ended) < _fastSyncMax ? ended : 0);
         }
 
+        // A leader knows all commits once it has committed an entry of its term.
+        Lease.Confirming(_core.Role == Role.Leader && CommitIndex >= _core.TermStart ? LogIndex.Zero : _core.LastIndex);
+
         // Votes and acknowledgements leave only now, after the sync. A node that sent them first and then lost power would come back
         // without them: it could vote for a second leader in the same term, or lack an entry that was committed on its word.
         foreach (var message in ready.Messages)
@@ -615,6 +641,7 @@ internal sealed class RaftLoop : IDisposable
         {
             Interlocked.Exchange(ref _commitIndex, index.Value);
             _events.Committed(index);
+            _reads.Committed(index);
         }
     }
 
@@ -714,7 +741,7 @@ internal sealed class RaftLoop : IDisposable
 
     private sealed record RaiseFormatInput : Input;
 
-    private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter) : Input;
+    private sealed record ReadInput(TaskCompletionSource<LogIndex> Waiter, LogIndex? Leased) : Input;
 
     private sealed record TransferInput(TaskCompletionSource Done) : Input;
 

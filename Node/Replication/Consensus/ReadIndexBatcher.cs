@@ -7,20 +7,44 @@ namespace DistDb.Node.Replication.Consensus;
 /// number of reads. A round without a response (the leader failed, a message was lost) is repeated. Used by the Raft loop only.
 /// </summary>
 /// <param name="core">Confirms the rounds.</param>
+/// <param name="lease">Is renewed by the rounds while it is wanted.</param>
 /// <param name="roundTicksMax">A round is repeated after this many ticks.</param>
 /// <param name="firstContext">Random, because a response to an earlier process may still arrive in the same term.</param>
-internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax, long firstContext)
+internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int roundTicksMax, long firstContext)
 {
+    /// <summary>Leaves time for a tick and two round trips before the lease ends.</summary>
+    private static readonly TimeSpan _renewalInterval = 0.4 * LeaseHolders.LeaseTime;
+
     // In the order of their arrival, each with the first round that began after it.
-    private readonly List<(TaskCompletionSource<LogIndex> Waiter, long Round)> _reads = [];
+    private readonly List<(TaskCompletionSource<LogIndex> Waiter, long Round, LogIndex? Leased)> _reads = [];
     private long _round = firstContext;
     private int _roundTicks;
     private bool _isAsked;
+    private TimeSpan _askedAt;
+
+    /// <summary>Whether a round may become due without any input.</summary>
+    public bool NeedsTicks => lease.IsWanted(Now);
+
+    private TimeSpan Now => core.Now!.Value;
 
     /// <summary>Adds a read. It cannot join a round that has begun, whose index may lack a write that was acknowledged since.</summary>
-    public void Add(TaskCompletionSource<LogIndex> waiter) => _reads.Add((waiter, _round + 1));
+    /// <param name="waiter">Gets its index.</param>
+    /// <param name="leased">
+    /// The lease's index at its arrival, or null. It then waits only for the commit of that entry; or for a renewal, because after a change
+    /// of the leader, the log may never get that far.
+    /// </param>
+    public void Add(TaskCompletionSource<LogIndex> waiter, LogIndex? leased) => _reads.Add((waiter, _round + 1, leased));
 
-    /// <summary>Starts a round for the waiting reads, unless one is in progress or no leader is known.</summary>
+    /// <summary>Answers the reads that wait for committed entries.</summary>
+    public void Committed(LogIndex index)
+    {
+        foreach (var (waiter, _, leased) in _reads)
+        {
+            _ = leased <= index && waiter.TrySetResult(leased.Value);
+        }
+    }
+
+    /// <summary>Starts a round for the waiting reads or the lease, unless one is in progress or no leader is known.</summary>
     public void BeginRound()
     {
         if (_isAsked)
@@ -29,10 +53,11 @@ internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax, long fi
         }
 
         _reads.RemoveAll(read => read.Waiter.Task.IsCompleted);
-        if (_reads.Count > 0)
+        var wantsLease = lease.IsWanted(Now);
+        if (_reads.Exists(read => read.Leased is null) || ((wantsLease || _reads.Count > 0) && Now - _askedAt >= _renewalInterval))
         {
-            _isAsked = core.RequestRead(++_round);
-            _roundTicks = 0;
+            _isAsked = core.RequestRead(++_round, wantsLease);
+            (_roundTicks, _askedAt) = (0, Now);
         }
     }
 
@@ -52,6 +77,12 @@ internal sealed class ReadIndexBatcher(RaftNode core, int roundTicksMax, long fi
         if (confirmed.Context > _round)
         {
             return;
+        }
+
+        // The answer to an earlier round must not count from the last one's request.
+        if (confirmed.IsLease && confirmed.Context == _round)
+        {
+            lease.Granted(_askedAt, confirmed.Index);
         }
 
         _isAsked &= confirmed.Context != _round;

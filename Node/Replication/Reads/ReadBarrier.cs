@@ -15,6 +15,7 @@ namespace DistDb.Node.Replication.Reads;
 /// <param name="health">Strong reads need content that is not in doubt.</param>
 /// <param name="availability">Whether this node serves clients.</param>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
+/// <param name="leasedIndex">The same for a read that may use a lease.</param>
 /// <param name="staleness">Returns how old this node's data can be; null if that is unknown.</param>
 /// <param name="waitMax">How long a read waits for other nodes, however late its deadline is, so that its client can try another
 /// one.</param>
@@ -25,6 +26,7 @@ internal sealed class ReadBarrier(
     HealthMonitor health,
     IAvailability availability,
     Func<CancellationToken, Task<LogIndex>> readIndex,
+    Func<CancellationToken, Task<LogIndex>> leasedIndex,
     Func<TimeSpan?> staleness,
     TimeSpan waitMax,
     TimeProvider time
@@ -66,10 +68,11 @@ internal sealed class ReadBarrier(
             return doubt;
         }
 
+        var confirm = consistency.MayUseLease ? leasedIndex : readIndex;
         var failure =
             isStrong || minIndex > position.AppliedOf(database)
                 // A snapshot may have skipped those entries.
-                ? await ReachAsync(database, minIndex, isStrong, deadline, cancellationToken)
+                ? await ReachAsync(database, minIndex, isStrong ? confirm : null, deadline, cancellationToken)
                     ?? await AdmitAsync(database, deadline, cancellationToken)
                 : null;
         return failure is not null && isTooOld
@@ -98,7 +101,7 @@ internal sealed class ReadBarrier(
     /// <returns>Null, or why that is not possible.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public Task<Failure?> CatchUpAsync(string? lane, Deadline deadline, CancellationToken cancellationToken) =>
-        ReachAsync(lane, LogIndex.Zero, isStrong: true, deadline, cancellationToken);
+        ReachAsync(lane, LogIndex.Zero, readIndex, deadline, cancellationToken);
 
     private async Task WaitForCopyAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
     {
@@ -110,20 +113,20 @@ internal sealed class ReadBarrier(
     private async Task<Failure?> ReachAsync(
         string? lane,
         LogIndex wanted,
-        bool isStrong,
+        Func<CancellationToken, Task<LogIndex>>? confirm,
         Deadline deadline,
         CancellationToken cancellationToken
     )
     {
         using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
-        var isConfirmed = !isStrong;
+        var isConfirmed = confirm is null;
         try
         {
-            if (isStrong)
+            if (confirm is not null)
             {
-                // Even the leader asks a majority. It may have been replaced without knowing it, and would then miss the writes that its
+                // Even the leader needs this. It may have been replaced without knowing it, and would then miss the writes that its
                 // successor has acknowledged (thesis §6.4).
-                wanted = LogIndex.Max(wanted, await readIndex(timeout.Token));
+                wanted = LogIndex.Max(wanted, await confirm(timeout.Token));
                 isConfirmed = true;
             }
 

@@ -155,7 +155,7 @@ internal sealed class Transaction(
         if (options.IsStrong || options.MinIndex > position.AppliedOf(options.Database))
         {
             Enter(isRunning: true, "BEGIN");
-            var consistency = new ReadConsistency(options.IsStrong, options.MinIndex);
+            var consistency = new ReadConsistency(options.IsStrong, options.MinIndex) { MayUseLease = options.MayUseLease };
             var behind = await EndIfThrownAsync(barrier.WaitAsync(options.Database, consistency, deadline, cancellationToken).AsTask());
             Enter(isRunning: false, "BEGIN");
             if (behind is not null)

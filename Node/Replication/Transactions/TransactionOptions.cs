@@ -29,6 +29,9 @@ internal sealed record TransactionOptions
     /// <summary>Whether its snapshot must have every write that any node has acknowledged before it began.</summary>
     public bool IsStrong { get; init; }
 
+    /// <inheritdoc cref="Replication.Reads.ReadConsistency.MayUseLease"/>
+    public bool MayUseLease { get; init; }
+
     /// <summary>The client's IP address.</summary>
     public string? Client { get; init; }
 

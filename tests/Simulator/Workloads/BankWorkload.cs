@@ -44,7 +44,7 @@ internal sealed class BankWorkload(RandomCluster cluster) : Workload(cluster)
         var invoked = Now;
         if (Random.Next(3) == 0 || _history.Count(operation => operation.Outcome == Outcome.Unknown) >= UnknownMax)
         {
-            if (await Cluster.QueryAsync(await Cluster.DrawProcessAsync(), _database, Read, new(IsStrong: true)) is { } balances)
+            if (await Cluster.QueryAsync(await Cluster.DrawProcessAsync(), _database, Read, Cluster.DrawLinearizable()) is { } balances)
             {
                 Record(client, balances, invoked);
             }

@@ -116,7 +116,7 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
 
         Cluster.Count("drop");
         var process = await Cluster.DrawProcessAsync();
-        var result = await process.RequestAsync(node => Cluster.ReadAsync(node, Name, Read, new(IsStrong: true)));
+        var result = await process.RequestAsync(node => Cluster.ReadAsync(node, Name, Read, Cluster.DrawLinearizable()));
         Require(result is not QueryResult.Done, $"Node {process.Id} has read the dropped database {Name}.");
         Cluster.Judge(process, Read, (result as QueryResult.NotDone)?.Failure, FailureCode.NoSuchDatabase);
         return true;
@@ -142,7 +142,7 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
 
         Cluster.Count("move");
         var process = await Cluster.DrawProcessAsync();
-        var result = await process.RequestAsync(node => Cluster.ReadAsync(node, Name, Read, new(IsStrong: true)));
+        var result = await process.RequestAsync(node => Cluster.ReadAsync(node, Name, Read, Cluster.DrawLinearizable()));
         Require(result is not QueryResult.Done, $"Node {process.Id} has read the moved database {Name}.");
         Cluster.Judge(process, Read, (result as QueryResult.NotDone)?.Failure, FailureCode.Moved, FailureCode.Moving);
         return await TryAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: false) { Move = fence.Id }))

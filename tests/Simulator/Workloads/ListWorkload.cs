@@ -65,7 +65,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
     {
         var latest = _latest;
         var consistency = Random.Pick<ReadConsistency>(
-            new(IsStrong: true),
+            Cluster.DrawLinearizable(),
             new(MinIndex: latest?.Index ?? Cluster.SetUpAt),
             new(MinIndex: latest?.Index ?? Cluster.SetUpAt, StalenessMax: TimeSpan.FromMilliseconds(200))
         );
@@ -119,6 +119,7 @@ internal sealed class ListWorkload(RandomCluster cluster) : Workload(cluster)
             Mode = mode,
             Client = ClientAddress.Application,
             MinIndex = Cluster.SetUpAt,
+            MayUseLease = Cluster.Settings.UsesLeases,
             IsStrong = IsLikeSqlite(mode, plan),
             LocksAtFirstWrite = IsLikeSqlite(mode, plan) && mode == TransactionMode.Deferred,
         };

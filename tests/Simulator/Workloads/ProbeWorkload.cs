@@ -79,7 +79,7 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
             _acknowledged[database] = Math.Max(counter, _acknowledged.GetValueOrDefault(database));
             _shown[(writer, database)] = Math.Max(counter, _shown.GetValueOrDefault((writer, database)));
             reads.Add(ReadAsync(writer, database, new()));
-            reads.Add(ReadAsync(reader, database, Random.Next(2) == 0 ? new(IsStrong: true) : new(MinIndex: index)));
+            reads.Add(ReadAsync(reader, database, Random.Next(2) == 0 ? Cluster.DrawLinearizable() : new(MinIndex: index)));
         }
 
         await Task.WhenAll(reads);
@@ -125,6 +125,7 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
             Mode = Random.Pick(TransactionMode.ReadOnly, TransactionMode.Deferred),
             Client = ClientAddress.Application,
             IsStrong = consistency.IsStrong,
+            MayUseLease = consistency.MayUseLease,
             MinIndex = consistency.MinIndex,
         };
         var start = Cluster.Promises.Begin(process, database);
@@ -191,7 +192,11 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
         ReadConsistency recent = new(MinIndex: Cluster.SetUpAt, StalenessMax: TimeSpan.FromMilliseconds(Random.Pick(60, 300)));
         var requests = Cluster
             .Members.Where(machine => machine.Node is not null)
-            .Select(machine => Random.Next(2) == 0 ? AskAsync(machine.Process!) : ReadAsync(machine.Process!, database, recent));
+            .Select(machine =>
+                Random.Next(2) == 0
+                    ? AskAsync(machine.Process!)
+                    : ReadAsync(machine.Process!, database, Random.Pick(recent, Cluster.DrawLinearizable()))
+            );
         return Task.WhenAny(Cluster.FailFastAsync(Task.WhenAll(requests)), Cluster.PauseAsync(0.2));
     }
 

@@ -115,7 +115,7 @@ internal sealed class TokenWorkload(RandomCluster cluster) : Workload(cluster)
 
     private async Task AbuseAsync(Caller caller)
     {
-        var read = RequireNoReadAsync(await Cluster.DrawProcessAsync(), caller, new(IsStrong: true));
+        var read = RequireNoReadAsync(await Cluster.DrawProcessAsync(), caller, Cluster.DrawLinearizable());
         var write = Random.Pick(
             RandomCluster.Write("main", Abuse),
             RandomCluster.Write(new SaveQueryOperation(new("main", "abuse", FileDamage.Look)))

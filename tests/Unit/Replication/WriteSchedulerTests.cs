@@ -384,6 +384,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             _health,
             this,
             _ => throw new NotSupportedException(),
+            _ => throw new NotSupportedException(),
             () => null,
             default,
             _time

@@ -178,8 +178,8 @@ public sealed class PeerMessageCodecTests
             6 => new RaftPeerMessage(
                 new AppendEntriesRejected(_from, _to, term, (ulong)random.Long(), Index(), Index(), Term(), random.Long(), Bool())
             ),
-            7 => new RaftPeerMessage(new ReadIndexRequest(_from, _to, term, random.Long())),
-            8 => new RaftPeerMessage(new ReadIndexResponse(_from, _to, term, random.Long(), Index())),
+            7 => new RaftPeerMessage(new ReadIndexRequest(_from, _to, term, random.Long(), random.Long() % 2 == 0)),
+            8 => new RaftPeerMessage(new ReadIndexResponse(_from, _to, term, random.Long(), Index(), random.Long() % 2 == 0)),
             9 => new RaftPeerMessage(new TimeoutNow(_from, _to, term)),
             10 => new ForwardedWrite(
                 term,

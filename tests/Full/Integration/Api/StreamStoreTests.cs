@@ -119,7 +119,7 @@ public sealed class StreamStoreTests
         using var memory = new MemoryBudget(1 << 20).Open();
 
         // A strong read would wait, and the HTTP layer continues on the thread pool, outside of the simulation.
-        var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None) { ReadsLocally = true };
+        var request = new HranaRequest(new(stream.Token), client, null, memory, CancellationToken.None) { Consistency = default };
         return (await stream.ExecuteAsync(new HranaStatement(ScenarioCluster.Sql(sql), WantRows: true), request)).Failure;
     }
 }

@@ -43,11 +43,21 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("GET /db/{database}/v3", null, "/db/main/v3", null),
         ("POST /db/{database}/v3/pipeline", TokenRole.Read, "/db/main/v3/pipeline", """{"requests":[{"type":"close"}]}"""),
         ("POST /db/{database}/v3/cursor", TokenRole.Read, "/db/main/v3/cursor", """{"batch":{"steps":[]}}"""),
-        ("GET /db/{database}/local/v2", null, "/db/main/local/v2", null),
-        ("POST /db/{database}/local/v2/pipeline", TokenRole.Read, "/db/main/local/v2/pipeline", """{"requests":[{"type":"close"}]}"""),
-        ("GET /db/{database}/local/v3", null, "/db/main/local/v3", null),
-        ("POST /db/{database}/local/v3/pipeline", TokenRole.Read, "/db/main/local/v3/pipeline", """{"requests":[{"type":"close"}]}"""),
-        ("POST /db/{database}/local/v3/cursor", TokenRole.Read, "/db/main/local/v3/cursor", """{"batch":{"steps":[]}}"""),
+        ("GET /db/{database}/{consistency}/v2", null, "/db/main/local/v2", null),
+        (
+            "POST /db/{database}/{consistency}/v2/pipeline",
+            TokenRole.Read,
+            "/db/main/local/v2/pipeline",
+            """{"requests":[{"type":"close"}]}"""
+        ),
+        ("GET /db/{database}/{consistency}/v3", null, "/db/main/local/v3", null),
+        (
+            "POST /db/{database}/{consistency}/v3/pipeline",
+            TokenRole.Read,
+            "/db/main/local/v3/pipeline",
+            """{"requests":[{"type":"close"}]}"""
+        ),
+        ("POST /db/{database}/{consistency}/v3/cursor", TokenRole.Read, "/db/main/local/v3/cursor", """{"batch":{"steps":[]}}"""),
         ("POST /db/{version}/{operation}", null, "/db/v3/pipeline", "{}"),
         ("GET /writes/{id}", TokenRole.Read, "/writes/none", null),
         ("GET /outbox", TokenRole.Write, "/outbox", null),
