@@ -52,7 +52,7 @@ internal static class EnvironmentRoutes
                 settings.Servers,
                 new(HttpClients.Of(settings.Ca), settings.Token, given: [], clusterId),
                 settings.TrustedServers,
-                prefersNearby: true
+                choosesNodes: true
             );
         return FileRoute.Of(file, new(keywords.ConnectionString, cluster), TellChildren);
 

@@ -7,11 +7,16 @@ namespace DistDb.Node.Raft;
 /// <param name="earlierEndAt">When all leases of earlier terms are certainly over.</param>
 internal sealed class LeaseHolders(TimeSpan earlierEndAt)
 {
+    /// <summary>Under load, the slower of two healthy followers always lacks a few committed entries.</summary>
+    private const int LagMax = 16;
+
     /// <summary>A follower that delays commits by more than this on average is too slow or too far away for a lease.</summary>
     private static readonly TimeSpan _meanDelayMax = TimeSpan.FromMilliseconds(8);
 
-    /// <summary>Such a follower gets its next lease after this time, so it delays writes during about 3 % of the time.</summary>
-    private static readonly TimeSpan _refusalTime = TimeSpan.FromSeconds(2);
+    /// <summary>Such a follower gets its next lease after this time. It doubles, or else rare writes would each find it with one.</summary>
+    private static readonly TimeSpan _refusalTimeMin = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan _refusalTimeMax = TimeSpan.FromSeconds(64);
 
     private readonly Dictionary<NodeId, Holder> _holders = [];
 
@@ -25,12 +30,15 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
     public LogIndex OnMajority { get; private set; }
 
     /// <summary>Grants or extends a follower's lease, unless the follower delays commits.</summary>
-    public bool TryGrant(NodeId follower, TimeSpan now)
+    /// <param name="follower">The follower.</param>
+    /// <param name="lag">The number of committed entries that it has not confirmed.</param>
+    /// <param name="now">The time.</param>
+    public bool TryGrant(NodeId follower, long lag, TimeSpan now)
     {
         var holder = _holders.GetValueOrDefault(follower) ?? (_holders[follower] = new());
 
         // A follower that still asks but confirms no entries would otherwise stop all writes for ever.
-        if (now < holder.RefusedUntil || now - holder.Lacks?.Since > 2 * _meanDelayMax)
+        if (now < holder.RefusedUntil || lag > (holder.HasStalled ? 0 : LagMax) || now - holder.Lacks?.Since > 2 * _meanDelayMax)
         {
             return false;
         }
@@ -52,6 +60,7 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
             if (holder.Lacks is var (index, since) && (match >= index || !isHeld))
             {
                 holder.Delayed(now - since, now);
+                holder.HasStalled = match < index;
             }
 
             if (isHeld && match < reached)
@@ -75,6 +84,10 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
         private const int MeanCount = 16;
 
         private TimeSpan _meanDelay;
+        private TimeSpan _refusalTime = _refusalTimeMin;
+
+        /// <summary>Whether its last delay has ended only with its lease.</summary>
+        public bool HasStalled { get; set; }
 
         public TimeSpan HeldUntil { get; set; }
 
@@ -91,6 +104,11 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
             if (_meanDelay > _meanDelayMax)
             {
                 (RefusedUntil, _meanDelay) = (now + _refusalTime, _meanDelayMax);
+                _refusalTime *= _refusalTime < _refusalTimeMax ? 2 : 1;
+            }
+            else if (_meanDelay < _meanDelayMax / 2)
+            {
+                _refusalTime = _refusalTimeMin;
             }
         }
     }

@@ -88,8 +88,7 @@ internal sealed partial class RaftNode
             || (
                 _voters.Contains(reader)
                 && _progress[reader] is { MayVote: true, IsFull: false } progress
-                && progress.MatchIndex >= CommitIndex
-                && _leases.TryGrant(reader, Now!.Value)
+                && _leases.TryGrant(reader, CommitIndex.Value - progress.MatchIndex.Value, Now!.Value)
             )
         );
 

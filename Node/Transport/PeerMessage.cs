@@ -24,7 +24,14 @@ internal abstract record PeerMessage
 }
 
 /// <summary>A message of the Raft algorithm.</summary>
-internal sealed record RaftPeerMessage(Message Message) : PeerMessage;
+internal sealed record RaftPeerMessage(Message Message) : PeerMessage
+{
+    /// <inheritdoc/>
+    public override int Protocol =>
+        Message is ReadIndexRequest { WantsLease: true } or ReadIndexResponse { IsLease: true }
+            ? ProtocolVersion.RowHashes
+            : ProtocolVersion.First;
+}
 
 /// <summary>A client's write, sent from the node that received it to the leader. Repeated until the outcome is known.</summary>
 /// <param name="Term">The term of the intended leader; no other leader may accept it.</param>

@@ -18,21 +18,20 @@ public sealed class LeaseTests
         await using var cluster = await StartAsync(node);
         await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.5));
 
-        (await CountTripsAsync(ReadConsistency.Leased)).Should().Be(0);
+        (await CountTripsAsync(ReadConsistency.Leased)).Should().AllBeEquivalentTo(0.0);
 
-        // A strong read cannot join a renewal that has begun, so it would wait for that too.
-        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(2));
-        (await CountTripsAsync(new(IsStrong: true))).Should().Be(20 * strongTrips);
+        // The median, because some also wait for the round with which a node checks its readiness twice a second.
+        (await CountTripsAsync(new(IsStrong: true))).Order().ElementAt(10).Should().Be(strongTrips);
 
         // Messages advance by one hop only when the read cannot go on.
-        async Task<double> CountTripsAsync(ReadConsistency consistency)
+        async Task<double[]> CountTripsAsync(ReadConsistency consistency)
         {
-            var hops = 0;
-            for (var i = 0; i < 20; i++)
+            var trips = new double[20];
+            for (var i = 0; i < trips.Length; i++)
             {
                 var held = cluster.Network.Hold(_ => true);
                 var read = CountAsync(cluster, node, consistency);
-                for (; await Task.WhenAny(read, cluster.Loop.DelayAsync(_pause)) != read; hops++)
+                for (; await Task.WhenAny(read, cluster.Loop.DelayAsync(_pause)) != read; trips[i] += 0.5)
                 {
                     held.Release();
                     held = cluster.Network.Hold(_ => true);
@@ -42,7 +41,7 @@ public sealed class LeaseTests
                 (await read).Should().Be(0);
             }
 
-            return hops / 2.0;
+            return trips;
         }
     }
 
@@ -98,9 +97,28 @@ public sealed class LeaseTests
         times.Take(3).Max().Should().BeGreaterThan(20);
         times.Skip(20).Count(time => time > 20).Should().BeLessThan(8);
         cluster.Network.LatencyMax.Clear();
-        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(2.2));
+        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(9));
+        await CountAsync(cluster, 2, ReadConsistency.Leased);
         await CountAsync(cluster, 2, ReadConsistency.Leased);
         HasLease(cluster, 2).Should().BeTrue();
+    }
+
+    [Scenario]
+    public async Task Follower_beyond_the_reach_of_a_lease_asks_for_none_and_needs_one_round_for_a_read()
+    {
+        await using var cluster = await StartAsync(holder: 0);
+        using var held = cluster.Network.Hold(letter => letter is { To: 2, Raft: ReadIndexResponse });
+        List<bool> leases = [];
+        for (var i = 0; i < 3; i++)
+        {
+            var read = CountAsync(cluster, 2, ReadConsistency.Leased);
+            await cluster.Loop.DelayAsync(1.2 * LeaseHolders.LeaseTime);
+            leases.Add(held.Matched[^1].Raft is ReadIndexResponse { IsLease: true });
+            cluster.Network.Inject(held.Matched[^1]);
+            await read;
+        }
+
+        leases.Should().Equal(true, false, false);
     }
 
     [Scenario]

@@ -32,10 +32,10 @@ internal sealed class Cluster
     /// <param name="servers">The addresses of the nodes. Requests begin with the first.</param>
     /// <param name="http">Sends the requests.</param>
     /// <param name="trusted">The nodes of other clusters to which databases may move; null or empty to follow none.</param>
-    /// <param name="prefersNearby">Whether a server on this machine is preferred. Tools use the node that their user has chosen.</param>
-    public Cluster(Uri[] servers, NodeHttp http, Uri[]? trusted = null, bool prefersNearby = false)
+    /// <param name="choosesNodes">See <see cref="ChoosesNodes"/>.</param>
+    public Cluster(Uri[] servers, NodeHttp http, Uri[]? trusted = null, bool choosesNodes = false)
     {
-        _nearby = prefersNearby && servers.Length > 1 ? new(servers, IsReadyAsync, TimeProvider.System) : null;
+        _nearby = choosesNodes && servers.Length > 1 ? new(servers, IsReadyAsync, TimeProvider.System) : null;
         Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, http.For(others))) : null;
         _servers = servers;
         Http = http;
@@ -45,6 +45,9 @@ internal sealed class Cluster
 
     /// <summary>The node for reads: the last that responded, unless it was only chosen as the leader.</summary>
     public Uri Current => _servers[Volatile.Read(ref _current)];
+
+    /// <summary>Whether reads go to the node that answers them soonest. Tools read from the node that their user has chosen.</summary>
+    public bool ChoosesNodes => _nearby is not null;
 
     /// <summary>Where its databases have moved; null if they are not followed.</summary>
     public Forwarding? Forwarding { get; }
@@ -89,12 +92,7 @@ internal sealed class Cluster
                 string.Join<Uri>(',', settings.TrustedServers)
             ),
             key =>
-                new(
-                    settings.Servers,
-                    new(HttpClients.Of(key.Ca), key.Token, settings.Servers),
-                    settings.TrustedServers,
-                    prefersNearby: true
-                )
+                new(settings.Servers, new(HttpClients.Of(key.Ca), key.Token, settings.Servers), settings.TrustedServers, choosesNodes: true)
         );
 
     /// <summary>Creates the state for the connections of a data source with its own handler.</summary>
@@ -450,8 +448,9 @@ internal sealed class Cluster
             )
         );
 
-    private static bool PrefersLeader(Call call) =>
-        call.Kind is CallKind.Exec or CallKind.Batch or CallKind.Begin || call.Has(CallOptions.Strong);
+    private bool PrefersLeader(Call call) =>
+        call.Kind is CallKind.Exec or CallKind.Batch or CallKind.Begin
+        || (ChoosesNodes && call.Has(CallOptions.Strong) && !call.Has(CallOptions.Leased));
 
     /// <summary>Whether a follower executes its statements without asking the leader for each.</summary>
     private static bool RunsAtAnyNode(Call call) =>

@@ -141,6 +141,8 @@ internal sealed class RemoteDatabase : IDisposable
         var cluster = new Route(_connection.Cluster, Name, follows: !_connection.IsOffline).Cluster;
         var limits = new ServerRequest(_transferTimeout)
         {
+            // The strong query before it has shown that this node is not frozen.
+            PrefersLeader = cluster.ChoosesNodes,
             RetryTimeMax = _connection.DefaultTimeout == 0 ? null : TimeSpan.FromSeconds(_connection.DefaultTimeout),
         };
         return ThreadPoolGrowth.Wait(cluster.SendAsync(limits, AttemptAsync, CancellationToken.None));

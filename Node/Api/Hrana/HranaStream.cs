@@ -215,7 +215,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             var isCommitted = failure.Code == FailureCode.IdReused;
-            if (isCommitted && await CatchUpAsync(request, isStrong: true) is null)
+            if (isCommitted && await CatchUpAsync(request with { Consistency = default }, isStrong: true) is null)
             {
                 (_loss, _counters) = (_committedEarlier, SessionCounters.Unknown);
                 return;
@@ -661,8 +661,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return null;
         }
 
-        // Waiting for the index itself would never end in a cluster that was restored to an earlier one.
-        var failure = await backend.CatchUpAsync(Database.Value, request);
+        // Waiting for the index itself would never end in a cluster that was restored to an earlier one. That a stream sees its own
+        // writes must not depend on clocks.
+        var failure = await backend.CatchUpAsync(Database.Value, request.Consistency.MayUseLease && !isBehind, request);
         if (failure is null)
         {
             _seen = LogIndex.Zero;

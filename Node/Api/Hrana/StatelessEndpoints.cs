@@ -89,7 +89,7 @@ internal static class StatelessEndpoints
                 )
             )
             {
-                write = await run(body, stream, request with { EndsStream = true });
+                write = await run(body, stream, request with { EndsStream = true, Consistency = new(IsStrong: true) });
             }
 
             await HranaEndpoints.AnswerAsync(context, output => write(output, Stopwatch.GetElapsedTime(started).TotalMilliseconds));

@@ -361,7 +361,7 @@ internal sealed class RaftLoop : IDisposable
         StoreCommitIndex();
 
         // Ticks without any effect do not wake an idle node.
-        _dueTicks = _reads.NeedsTicks ? 1 : Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
+        _dueTicks = _reads.Renews ? 1 : Math.Min(_core.TicksUntilDue, _options.Raft.HeartbeatTicks);
         return _tickedAt + (_dueTicks * tickLength);
     }
 

@@ -20,10 +20,14 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     private long _round = firstContext;
     private int _roundTicks;
     private bool _isAsked;
+    private bool _isRenewal;
     private TimeSpan _askedAt;
 
-    /// <summary>Whether a round may become due without any input.</summary>
-    public bool NeedsTicks => lease.IsWanted(Now);
+    // Whether the last round was shorter than a lease. Otherwise the leader would hold commits for leases that are over when they arrive.
+    private bool _wasInTime = true;
+
+    /// <summary>Whether rounds become due without any input. Only a read asks again after a lease was refused or has ended.</summary>
+    public bool Renews => lease.IsWanted(Now) && lease.FindIndex() is not null;
 
     private TimeSpan Now => core.Now!.Value;
 
@@ -47,17 +51,18 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     /// <summary>Starts a round for the waiting reads or the lease, unless one is in progress or no leader is known.</summary>
     public void BeginRound()
     {
-        if (_isAsked)
+        if (_isAsked && !_isRenewal)
         {
             return;
         }
 
+        // A read does not wait for a mere renewal, which would double its time.
         _reads.RemoveAll(read => read.Waiter.Task.IsCompleted);
-        var wantsLease = lease.IsWanted(Now);
-        if (_reads.Exists(read => read.Leased is null) || ((wantsLease || _reads.Count > 0) && Now - _askedAt >= _renewalInterval))
+        var isNeeded = _reads.Exists(read => read.Leased is null);
+        if (isNeeded || (!_isAsked && (Renews || _reads.Count > 0) && Now - _askedAt >= _renewalInterval))
         {
-            _isAsked = core.RequestRead(++_round, wantsLease);
-            (_roundTicks, _askedAt) = (0, Now);
+            _isAsked = core.RequestRead(++_round, wantsLease: _wasInTime && lease.IsWanted(Now));
+            (_roundTicks, _askedAt, _isRenewal) = (0, Now, !isNeeded);
         }
     }
 
@@ -65,7 +70,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
     {
         if (_isAsked && ++_roundTicks > roundTicksMax)
         {
-            _isAsked = false;
+            (_isAsked, _wasInTime) = (false, false);
         }
     }
 
@@ -85,6 +90,7 @@ internal sealed class ReadIndexBatcher(RaftNode core, ReadLease lease, int round
             lease.Granted(_askedAt, confirmed.Index);
         }
 
+        _wasInTime = confirmed.Context == _round ? Now - _askedAt < LeaseHolders.LeaseTime : _wasInTime;
         _isAsked &= confirmed.Context != _round;
         var count = 0;
         for (; count < _reads.Count && _reads[count].Round <= confirmed.Context; count++)

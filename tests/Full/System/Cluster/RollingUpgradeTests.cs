@@ -120,7 +120,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     private async Task UseAsync(ProcessCluster cluster, ProcessNode preferred)
     {
         var servers = string.Join(',', cluster.Nodes.OrderBy(n => n != preferred).Select(n => n.Address));
-        await using var connection = new DistDbConnection($"Servers={servers};Consistency=Strong");
+        await using var connection = new DistDbConnection($"Servers={servers};Consistency=Leased");
         await connection.OpenAsync();
         for (var i = 0; !_isDone; i++)
         {
