@@ -65,6 +65,11 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
             await Cluster.DrawProcessAsync(),
             Random.Pick(RandomCluster.Databases)
         );
+        if (reader.Node?.Replica.Raft is { Leadership.IsLeader: false } raft && raft.Lease.FindIndex() is not null && Random.Next(3) == 0)
+        {
+            _ = Cluster.FailFastAsync(DelayHolderAsync(reader.Id));
+        }
+
         var write = Cluster.WriteAsync(writer, RandomCluster.Write(database, "UPDATE probe SET n = n + 1 RETURNING n"));
         List<Task> reads = [];
         for (var count = 0; count < 10 && !write.IsCompleted && reader.IsRunning; count++)
@@ -90,6 +95,18 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
         }
 
         _reads.Clear();
+    }
+
+    /// <summary>Lets a lease run out while a write waits for it. Often the holder's renewal arrives late, but before that entry.</summary>
+    private async Task DelayHolderAsync(int holder)
+    {
+        var isDeaf = Random.Next(2) == 0;
+        var entries = Cluster.Network.Drop(letter => letter.To == holder && letter.Raft is AppendEntries);
+        var renewals = Cluster.Network.Hold(letter => letter.To == holder && letter.Raft is ReadIndexResponse && isDeaf);
+        await Cluster.Loop.DelayAsync(TimeSpan.FromMilliseconds(Random.Next(30, 90)));
+        renewals.Release();
+        await Cluster.Loop.DelayAsync(TimeSpan.FromMilliseconds(40));
+        entries.Remove();
     }
 
     /// <summary>Only <see cref="ReadBehindWriteAsync"/> writes the counter, so a minimum index is that of its last value.</summary>
