@@ -320,6 +320,13 @@ internal sealed class DatabaseSet : IDisposable
         return lease.Writer.Step(transaction, statement, rights, limit);
     }
 
+    /// <inheritdoc cref="DatabaseWriter.Check"/>
+    public StepOutcome Check(string name, TransactionJournal transaction, WriteRights rights, TimeSpan limit)
+    {
+        using var lease = _databases.LeaseForWriting(name);
+        return lease.Writer.Check(transaction, rights, limit);
+    }
+
     /// <inheritdoc cref="DatabaseWriter.Describe"/>
     public StepOutcome Describe(string name, TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit)
     {

@@ -88,8 +88,10 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             availability,
             statements,
             replica.LeaderCalls,
+            replica.Borrowed,
             runtime
         );
+        replica.LeaderCalls.Expired += Transactions.OnExpired;
 
         // Administration and maintenance
         _catchUp = new(Timeouts, Barrier, raft, health, availability, logger);

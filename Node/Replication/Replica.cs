@@ -209,11 +209,13 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var clock = new EntryClock(Id, Directory, transport, time);
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
+            var executor = new TransactionExecutor(Databases, Applied, Authority, Damage, Disks, options.Transactions);
+            Borrowed = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Verifier, Applied, options.Transactions, runtime);
             var transactions = new LeaderTransactions(
                 Databases,
                 queue,
                 Scheduler,
-                Applied,
+                executor,
                 Authority,
                 options.Transactions,
                 instruments,
@@ -223,8 +225,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             {
                 OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
                 NextTimeMs = () => clock.Next(Databases.LastTimeMs),
-                KeepsDamaged = Damage.KeepsDamaged,
-                FollowerRoom = () => Disks.FollowerRoom,
             };
             Writes = new(Log, queue, Scheduler, transactions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
@@ -256,6 +256,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Databases,
                 Scheduler,
                 transactions,
+                Borrowed,
                 batches,
                 entries,
                 divergent,
@@ -400,6 +401,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
     /// <summary>The requests of this node's interactive transactions to the leader.</summary>
     public LeaderConnection LeaderCalls { get; }
+
+    public BorrowedTurns Borrowed { get; }
 
     public AppliedState Applied { get; }
 

@@ -45,4 +45,7 @@ internal enum MessageKind : byte
     SnapshotOfferWithEntries = 38,
     MembershipRequest = 40,
     MembershipRefused = 41,
+    BorrowerCommit = 42,
+    BorrowerRequest = 43,
+    TurnGrant = 44,
 }

@@ -60,7 +60,10 @@ internal sealed record ForwardedWrite(
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
 
     /// <inheritdoc/>
-    public override bool IsBulky => WriteSize.Of(Command.Statements) > BulkyBytes;
+    public override int Protocol => Command.Borrowed is null ? ProtocolVersion.First : ProtocolVersion.RowHashes;
+
+    /// <inheritdoc/>
+    public override bool IsBulky => WriteSize.Of(Command.Statements) + (Command.Borrowed?.Bytes ?? 0) > BulkyBytes;
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(ForwardedWrite), Term, Command.Id);
@@ -236,9 +239,24 @@ internal sealed record TransactionRequest(
     /// <summary>The node to which the client has sent the statement; null for the transaction's node.</summary>
     public NodeId? Via { get; init; }
 
+    /// <summary>Whether the node asks the leader to lend it the turn. Only in a first request without a statement.</summary>
+    public bool Borrows { get; init; }
+
+    /// <summary>With a statement, the earlier ones of the turn that it returns. In a keep-alive, only their time. Otherwise null.</summary>
+    public BorrowedWork? Borrowed { get; init; }
+
+    /// <summary>Whether it is about a borrowed turn.</summary>
+    public bool IsOfBorrower => Borrows || Borrowed is not null;
+
+    /// <inheritdoc/>
+    public override int Protocol => IsOfBorrower ? ProtocolVersion.RowHashes : ProtocolVersion.First;
+
     /// <inheritdoc/>
     public override bool IsBulky =>
-        (Statement is null ? 0 : WriteSize.Of([Statement])) + (Start?.Reads.Sum(read => WriteSize.Of([read.Statement])) ?? 0) > BulkyBytes;
+        (Statement is null ? 0 : WriteSize.Of([Statement]))
+            + (Start?.Reads.Sum(read => WriteSize.Of([read.Statement])) ?? 0)
+            + (Borrowed?.Bytes ?? 0)
+        > BulkyBytes;
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(TransactionRequest), Term, Transaction, Number);
@@ -277,6 +295,11 @@ internal sealed record TransactionStart(string Database, Caller Caller, bool Wit
     public int ReadsMs { get; init; }
 }
 
+/// <summary>Lends a transaction's turn to its client's node (docs/adr/0053).</summary>
+/// <param name="Position">The last entry that has changed the database. It is committed, and no other follows during the turn.</param>
+/// <param name="Context">The transaction's time and seed.</param>
+internal sealed record TurnGrant(LogIndex Position, TransactionContext Context);
+
 /// <summary>The leader's response to a <see cref="TransactionRequest"/>.</summary>
 /// <param name="Number">The number of the request.</param>
 /// <param name="IsOver">Whether the transaction has ended without a commit.</param>
@@ -287,6 +310,12 @@ internal sealed record TransactionReply(Term Term, Guid Transaction, int Number,
 {
     /// <summary>The number of the notice that a transaction has expired. Requests are numbered from 1.</summary>
     public const int Unrequested = 0;
+
+    /// <summary>The turn that the request has asked for, or null.</summary>
+    public TurnGrant? Grant { get; init; }
+
+    /// <inheritdoc/>
+    public override int Protocol => Grant is null ? ProtocolVersion.First : ProtocolVersion.RowHashes;
 
     /// <inheritdoc/>
     public override bool IsBulky => Result is not null && WriteSize.Of(Result) > BulkyBytes;

@@ -54,6 +54,10 @@ namespace DistDb.Node.Transport;
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
 ///                           32 the code is Internal, and was sent as SqlError for version 0.4)
 ///                           [SQLite code] [statement] [result bytes] [counters] [address]
+/// 42 BorrowerCommit         as 20, with work after as-of
+/// 43 BorrowerRequest        as 28 with more flags (16 borrows, 32 work), then [work]
+///    work                   count count x (statement digest) spent-ms master (-1 for none)
+/// 44 TurnGrant              as 29, then position time-ms seed:8 bytes
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -73,7 +77,7 @@ internal static class PeerMessageCodec
                 WriteRaft(writer, raft);
                 break;
             case ForwardedWrite m:
-                writer.WriteByte((byte)MessageKind.ForwardedWrite);
+                writer.WriteByte((byte)(m.Command.Borrowed is null ? MessageKind.ForwardedWrite : MessageKind.BorrowerCommit));
                 writer.WriteSigned(m.Term.Value);
                 writer.WriteSigned(m.OldestPending);
                 writer.WriteSigned(m.RemainingMs);
@@ -81,6 +85,7 @@ internal static class PeerMessageCodec
                 LogCommandCodec.WriteCommand(writer, m.Command);
                 writer.WriteOptionalText(m.Command.TokenId);
                 writer.WriteSigned(m.Command.AsOf ?? -1);
+                WriteWork(writer, m.Command.Borrowed);
                 WriteTrace(writer, m.Trace);
                 writer.WriteBool(m.IsDetached);
                 writer.WriteSigned(m.Predecessor);
@@ -249,7 +254,7 @@ internal static class PeerMessageCodec
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
-        writer.WriteByte((byte)MessageKind.TransactionRequest);
+        writer.WriteByte((byte)(message.IsOfBorrower ? MessageKind.BorrowerRequest : MessageKind.TransactionRequest));
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -260,6 +265,8 @@ internal static class PeerMessageCodec
                 | (message.Statement is null ? 0 : 2)
                 | (message.Describes ? 4 : 0)
                 | (message.IsKeepAlive ? 8 : 0)
+                | (message.Borrows ? 16 : 0)
+                | (message.Borrowed is null ? 0 : 32)
             )
         );
         writer.WriteSigned(message.Via?.Value ?? -1);
@@ -277,20 +284,40 @@ internal static class PeerMessageCodec
             writer.WriteBool(start.HidesRowids);
             writer.WriteSigned(start.DurationMs);
             writer.WriteSigned(start.ReadsMs);
-            writer.WriteUnsigned((ulong)start.Reads.Count);
-            foreach (var (read, digest) in start.Reads)
-            {
-                LogCommandCodec.WriteStatement(writer, read);
-                writer.WriteUnsigned((ulong)(digest >> 64));
-                writer.WriteUnsigned((ulong)digest);
-            }
+            WriteSeenResults(writer, start.Reads);
         }
 
         if (message.Statement is { } statement)
         {
             LogCommandCodec.WriteStatement(writer, statement);
         }
+
+        WriteWork(writer, message.Borrowed);
     }
+
+    private static void WriteSeenResults(WireWriter writer, IReadOnlyList<SeenResult> results)
+    {
+        writer.WriteUnsigned((ulong)results.Count);
+        foreach (var (statement, digest) in results)
+        {
+            LogCommandCodec.WriteStatement(writer, statement);
+            writer.WriteUnsigned((ulong)(digest >> 64));
+            writer.WriteUnsigned((ulong)digest);
+        }
+    }
+
+    private static void WriteWork(WireWriter writer, BorrowedWork? work)
+    {
+        if (work is not null)
+        {
+            WriteSeenResults(writer, work.Statements);
+            writer.WriteSigned(work.SpentMs);
+            writer.WriteSigned(work.Master ?? -1);
+        }
+    }
+
+    private static BorrowedWork ReadWork(ref WireReader reader) =>
+        new(ReadSeenResults(ref reader), reader.ReadInt32(), reader.ReadSigned() is >= 0 and <= int.MaxValue and var id ? (int)id : null);
 
     private static TransactionRequest ReadTransactionRequest(ref WireReader reader)
     {
@@ -319,6 +346,8 @@ internal static class PeerMessageCodec
         {
             Describes = (has & 4) != 0,
             IsKeepAlive = (has & 8) != 0,
+            Borrows = (has & 16) != 0,
+            Borrowed = (has & 32) != 0 ? ReadWork(ref reader) : null,
             Via = via is >= 0 and <= int.MaxValue ? new((int)via) : null,
         };
     }
@@ -354,7 +383,7 @@ internal static class PeerMessageCodec
 
     private static void WriteTransaction(WireWriter writer, TransactionReply message)
     {
-        writer.WriteByte((byte)MessageKind.TransactionReply);
+        writer.WriteByte((byte)(message.Grant is null ? MessageKind.TransactionReply : MessageKind.TurnGrant));
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -373,6 +402,13 @@ internal static class PeerMessageCodec
         if (message.Failure is { } failure)
         {
             WriteFailure(writer, failure);
+        }
+
+        if (message.Grant is var (position, context))
+        {
+            writer.WriteSigned(position.Value);
+            writer.WriteSigned(context.TimeMs);
+            writer.WriteFixed64(context.Seed);
         }
     }
 
@@ -527,7 +563,7 @@ internal static class PeerMessageCodec
             case <= MessageKind.InstallSnapshot or MessageKind.LeaseRequest or MessageKind.LeaseResponse:
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
-            case MessageKind.ForwardedWrite:
+            case MessageKind.ForwardedWrite or MessageKind.BorrowerCommit:
                 return new ForwardedWrite(
                     new(reader.ReadSigned()),
                     reader.ReadSigned(),
@@ -537,6 +573,7 @@ internal static class PeerMessageCodec
                     {
                         TokenId = reader.ReadOptionalText(),
                         AsOf = ReadOptionalIndex(ref reader),
+                        Borrowed = kind == MessageKind.BorrowerCommit ? ReadWork(ref reader) : null,
                     },
                     ReadTrace(ref reader)
                 )
@@ -589,10 +626,13 @@ internal static class PeerMessageCodec
                     Offset = reader.ReadSigned(),
                     Sha256 = reader.ReadBytes(),
                 };
-            case MessageKind.TransactionRequest:
+            case MessageKind.TransactionRequest or MessageKind.BorrowerRequest:
                 return ReadTransactionRequest(ref reader);
             case MessageKind.TransactionReply:
                 return ReadTransactionReply(ref reader);
+            case MessageKind.TurnGrant:
+                var reply = ReadTransactionReply(ref reader);
+                return reply with { Grant = new(ReadIndex(ref reader), new(reply.Transaction, reader.ReadSigned(), reader.ReadFixed64())) };
             case MessageKind.ComparisonRequest:
                 return new ComparisonRequest(ReadIndex(ref reader), reader.ReadOptionalText());
             case MessageKind.ComparisonReply:

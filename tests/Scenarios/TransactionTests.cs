@@ -402,6 +402,9 @@ public sealed class TransactionTests
         if (!crashes)
         {
             cluster.Network.Heal();
+
+            // Until the node hears from the leader again, it answers from the content of its borrowed turn.
+            await cluster.SettleAsync();
             var failure = await FailAsync(open, "SELECT 1");
             failure.Code.Should().Be(FailureCode.TransactionLost);
             failure.Detail.Should().Contain("Node 1");

@@ -9,7 +9,7 @@ namespace DistDb.Node.Database.Writes;
 /// The only connection that changes a database file. Its lane uses it on one thread at a time. For each log entry it calls
 /// <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and finally <see cref="Commit"/>
 /// or <see cref="Rollback"/>.
-/// <para>Between entries it holds the file's write lock (<see cref="WriterTransaction"/>). On the leader, the effects of one interactive
+/// <para>Between entries it holds the file's write lock (<see cref="WriterTransaction"/>). The effects of one interactive
 /// transaction may be present then, or on top of a proposed entry (<see cref="TransactionSavepoint"/>).</para>
 /// <para>Its parts have no locks of their own, so only the writer may use them.</para>
 /// </summary>
@@ -303,9 +303,14 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
 
-        // Without writes, it takes effect at its last statement, unless what it saw then was never committed.
-        if (transaction.Version == _version || (!transaction.HasWritten && transaction.Version > _discardedVersion))
+        if (transaction.HasUnchecked)
         {
+            // It has had the turn, so it is the entry's first write.
+            AcceptBasis(transaction);
+        }
+        else if (transaction.Version == _version || (!transaction.HasWritten && transaction.Version > _discardedVersion))
+        {
+            // Without writes, it takes effect at its last statement, unless what it saw then was never committed.
             return null;
         }
 
@@ -556,7 +561,7 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// On the leader, executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. If
+    /// Executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. If
     /// an entry is open, the statement sees its writes, and may be <see cref="StepOutcome.IsPostponed"/>.
     /// </summary>
     /// <param name="transaction">The transaction. It is over if one of its earlier results has changed.</param>
@@ -569,7 +574,12 @@ internal sealed class DatabaseWriter : IDisposable
             Resume(transaction, rights, limit) ?? _session.Step(statement, rights, _begun ? _onEntryMax : limit, _begun)
         );
 
-    /// <summary>On the leader, returns the parameters and columns of a statement without executing it.</summary>
+    /// <summary>On the leader, executes the <see cref="TransactionJournal.Unchecked"/> statements of a transaction.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public StepOutcome Check(TransactionJournal transaction, WriteRights rights, TimeSpan limit) =>
+        InSession(rights, () => Resume(transaction, rights, limit) ?? default);
+
+    /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
     /// <inheritdoc cref="Step" path="/param"/>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -672,9 +682,9 @@ internal sealed class DatabaseWriter : IDisposable
             return new() { IsPostponed = true };
         }
 
-        if (!_begun && transaction.Version == 0 && AppliedIndex <= transaction.BasisIndex)
+        if (!_begun)
         {
-            transaction.Version = _version;
+            AcceptBasis(transaction);
         }
 
         return _session.Resume(transaction, _version, ContentTimeMs, rights, _begun ? _onEntryMax : limit) switch
@@ -683,6 +693,15 @@ internal sealed class DatabaseWriter : IDisposable
             { Code: FailureCode.Timeout } when _begun => new() { IsPostponed = true },
             var failure => new(null, failure, IsOver: true),
         };
+    }
+
+    /// <summary>Spares a transaction the comparison of its first reads if nothing was written since their snapshot.</summary>
+    private void AcceptBasis(TransactionJournal transaction)
+    {
+        if (transaction.Version == 0 && _executed.Count == 0 && AppliedIndex <= transaction.BasisIndex)
+        {
+            transaction.Version = _version;
+        }
     }
 
     /// <summary>Removes an interactive transaction from the open entry. If one has rolled the entry back, executes it again.</summary>

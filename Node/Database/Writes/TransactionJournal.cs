@@ -4,7 +4,7 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// A client's open transaction, on the leader: its statements, and digests of their results (docs/adr/0018). Their effects are present in
+/// A client's open transaction, in a lane: its statements, and digests of their results (docs/adr/0018). Their effects are present in
 /// the writer's SQLite transaction only until the writer is needed for something else. When the transaction continues, they are executed
 /// again, with the same random numbers. If others have written in the meantime, each result must be the one that the client saw.
 /// </summary>
@@ -26,6 +26,23 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
             FailureCode.TransactionLost,
             "The transaction's statements had a different result when they were repeated. It was rolled back; run it again."
         );
+
+    /// <summary>The error if a statement of a borrowed turn has another result on the leader.</summary>
+    internal static Failure Differs { get; } =
+        new(
+            FailureCode.TransactionLost,
+            "A statement of the transaction had another result on the leader than on the client's node, so one of their files may be "
+                + "damaged. The transaction was rolled back; run it again from the beginning."
+        );
+
+    /// <summary>The statements of a borrowed turn that the leader has not executed with the same results yet (docs/adr/0053).</summary>
+    public Queue<SeenResult> Unchecked { get; set; } = [];
+
+    /// <summary>Whether there are any. Until they are checked, the other properties do not include them.</summary>
+    public bool HasUnchecked => Unchecked.Count > 0;
+
+    /// <summary>Why the first of them has failed its check, or null. That is final, although a commit can be executed again.</summary>
+    public Failure? CheckFailure { get; set; }
 
     /// <summary>Its time and random seed. The time moves on when its statements are repeated after other writes.</summary>
     public TransactionContext Context { get; set; } = context;

@@ -16,6 +16,9 @@ internal sealed class TransactionSavepoint(
     WriterSchema schema
 )
 {
+    /// <summary>The time limit for checking a statement, which has taken a fraction of a second on the client's node.</summary>
+    private static readonly TimeSpan _checkMax = TimeSpan.FromSeconds(10);
+
     private TransactionJournal? _current;
 
     /// <summary>Whether the database contains effects of an interactive transaction.</summary>
@@ -99,6 +102,7 @@ internal sealed class TransactionSavepoint(
         savepoint.Begin(new(0, transaction.Context.TimeMs, transaction.Context.Seed), 0);
         _current = transaction;
         var failure = transaction.Version == version ? Repeat(transaction, rights) : Compare(transaction, version, rights, limit);
+        failure ??= Check(transaction, rights);
         statements.RemoveLimits();
         if (failure is not null)
         {
@@ -209,6 +213,32 @@ internal sealed class TransactionSavepoint(
 
         transaction.Confirm(version, logged, connection.LastInsertId, rowid);
         return null;
+    }
+
+    /// <summary>Executes the statements of a borrowed turn as if the client sent them now, and compares their results.</summary>
+    private Failure? Check(TransactionJournal transaction, WriteRights rights)
+    {
+        while (transaction.CheckFailure is null && transaction.Unchecked.TryPeek(out var seen))
+        {
+            var (result, failure, isOver) = Step(seen.Statement, rights, _checkMax, isOnEntry: false);
+            if (failure is not null && !SeenResult.DependsOnData(failure))
+            {
+                var detail = $"The leader could not repeat {Statement.Quote(seen.Statement.Sql)}, and has rolled the transaction back.";
+                transaction.CheckFailure = new(failure.Code, $"{detail} {failure.Detail}", failure.SqliteCode);
+            }
+            else if (isOver || SeenResult.DigestOf(result, failure) != seen.Digest)
+            {
+                transaction.CheckFailure = TransactionJournal.Differs;
+            }
+            else
+            {
+                transaction.Unchecked.Dequeue();
+            }
+
+            rights.ResultMemory?.Shrink(rights.ResultMemory.Bytes);
+        }
+
+        return transaction.CheckFailure;
     }
 
     private Failure? Run(

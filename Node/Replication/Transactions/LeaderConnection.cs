@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -27,8 +26,8 @@ internal sealed class LeaderConnection(
     private TaskCompletionSource _leaderChanged = runtime.NewCompletion();
     private Leadership? _leadership;
 
-    /// <summary>The leader's notices of transactions that have expired. The <see cref="TransactionRegistry"/> takes them.</summary>
-    public ConcurrentQueue<TransactionReply> Expirations { get; } = [];
+    /// <summary>Raised with the leader's notice that it has ended a transaction, on the thread that has received it.</summary>
+    public event Action<TransactionReply>? Expired;
 
     /// <summary>Returns the leader; waits until it is known.</summary>
     /// <param name="deadline">The end of the wait.</param>
@@ -73,7 +72,7 @@ internal sealed class LeaderConnection(
         var call = new Call(
             leader,
             request,
-            runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + _grace),
+            runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + (request.Borrowed?.CheckTime ?? default) + _grace),
             runtime.Time.GetTickMs()
         )
         {
@@ -111,7 +110,7 @@ internal sealed class LeaderConnection(
     {
         if (reply.Number == TransactionReply.Unrequested)
         {
-            Expirations.Enqueue(reply);
+            Expired?.Invoke(reply);
             return;
         }
 

@@ -16,6 +16,10 @@ internal abstract record LeaderStage(TransactionRequest? Request = null)
     /// <param name="Reply">The last response, which is sent again if its request arrives twice.</param>
     public sealed record Idle(TransactionReply? Reply) : LeaderStage;
 
+    /// <summary>Its client's node has the turn, and returns it with the commit or the next request.</summary>
+    /// <param name="Reply">The grant, which is sent again if its request arrives twice.</param>
+    public sealed record Lent(TransactionReply Reply) : LeaderStage;
+
     /// <summary>Its request waits for the lane, the turn or another transaction.</summary>
     /// <param name="IsPostponed">Whether it also waits until its database has no open entry.</param>
     public sealed record Waiting(TransactionRequest? Request, bool IsPostponed = false) : LeaderStage(Request);
@@ -111,11 +115,11 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
                     or
                     (Waiting, Executing)
                     or
-                    (Executing, Waiting or Withheld or Idle)
+                    (Executing, Waiting or Withheld or Idle or Lent)
                     or
-                    (Withheld, Idle)
+                    (Withheld or Lent, Idle)
                     or
-                    (not (Executing or Ended), Proposed)
+                    (not (Executing or Lent or Ended), Proposed)
                     or
                     (not Ended, Ended),
             "a transaction at the leader has one request at a time, and ends once"

@@ -3,10 +3,8 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
-using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
@@ -19,14 +17,14 @@ namespace DistDb.Node.Replication.Transactions;
 /// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements in their database's lane,
 /// concurrently or during their turn (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any
 /// other write and receives the statements here. Transactions end with the leader's term. Thread safe; its lock is not held during a
-/// statement.
+/// statement. A turn may be lent to the client's node, which then executes the statements first (<see cref="BorrowedTurns"/>).
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class LeaderTransactions(
     DatabaseSet databases,
     WriteQueue queue,
     WriteScheduler scheduler,
-    AppliedState applied,
+    TransactionExecutor executor,
     Authority authority,
     TransactionLimits limits,
     NodeInstruments instruments,
@@ -56,12 +54,6 @@ internal sealed class LeaderTransactions(
     /// <summary>The time that a new entry would have, in milliseconds since 1970 UTC.</summary>
     public required Func<long> NextTimeMs { get; init; }
 
-    /// <inheritdoc cref="DamagePolicy.KeepsDamaged"/>
-    public required Func<StorageFailedException, bool> KeepsDamaged { get; init; }
-
-    /// <inheritdoc cref="DiskMonitor.FollowerRoom"/>
-    public Func<DiskRoom?> FollowerRoom { get; init; } = () => null;
-
     /// <summary>Accepts the transactions of a term from now on, and ends those of another.</summary>
     /// <param name="term">The term; null if this node is not the leader.</param>
     public void Lead(Term? term) =>
@@ -83,7 +75,17 @@ internal sealed class LeaderTransactions(
         {
             if (request.IsKeepAlive)
             {
-                _all.GetValueOrDefault(request.Transaction)?.IdleAt = runtime.Time.DeadlineAfter(limits.Idle);
+                var transaction = _all.GetValueOrDefault(request.Transaction);
+                transaction?.IdleAt = runtime.Time.DeadlineAfter(limits.Idle);
+                if (transaction is { Stage: Lent } && request.Borrowed is { } work)
+                {
+                    transaction.Spent = TimeSpan.FromMilliseconds((long)transaction.Start.ReadsMs + work.SpentMs);
+                }
+                else if (request.Borrowed is not null && _ended.Find(request.Transaction) is { } reason)
+                {
+                    // The first notice may have been lost, and the client is still working in vain.
+                    Reply(from, new(request.Term, request.Transaction, TransactionReply.Unrequested, IsOver: true, null, reason));
+                }
             }
             else if (request.Term == _term)
             {
@@ -221,8 +223,15 @@ internal sealed class LeaderTransactions(
     /// <returns>Why it cannot be committed, or null.</returns>
     public Failure? Find(WriteCommand commit, out TransactionJournal? content)
     {
-        using var turn = _lock.EnterScope();
         var id = commit.Interactive!.Transaction;
+        Change(() =>
+        {
+            if (_all.GetValueOrDefault(id) is { Stage: Lent } lent && !lent.TryReserve(TakeBack(lent, commit.Borrowed)))
+            {
+                End(lent, MemoryBudget.ExhaustedInTransaction);
+            }
+        });
+        using var turn = _lock.EnterScope();
         content = _all.TryGetValue(id, out var transaction) ? transaction.Content : null;
         return content is null ? _ended.Find(id) ?? Unknown : null;
     }
@@ -236,7 +245,7 @@ internal sealed class LeaderTransactions(
         var (id, isCommitted) = (commit.Interactive!.Transaction, false);
         Change(() =>
         {
-            if (_all.TryGetValue(id, out var transaction) && transaction.Content is { HasWritten: false })
+            if (_all.TryGetValue(id, out var transaction) && transaction.Content is { HasWritten: false, HasUnchecked: false })
             {
                 End(transaction, null);
                 _endedByClient.Add(id, CommittedWithoutWrites);
@@ -292,13 +301,6 @@ internal sealed class LeaderTransactions(
                 Abort(transaction, reason);
             }
         });
-
-    private static Failure Interrupted { get; } =
-        new(
-            FailureCode.TransactionLost,
-            "The statement was interrupted, because its database is being dropped or replaced, or because the leader changes. The "
-                + "transaction was rolled back; run it again from the beginning."
-        );
 
     private static Failure EntryLost { get; } =
         new(
@@ -404,7 +406,7 @@ internal sealed class LeaderTransactions(
             return;
         }
 
-        var (outcome, started) = (new StepOutcome(null, Interrupted, IsOver: true), runtime.Time.GetTimestamp());
+        var (outcome, started) = (new StepOutcome(null, TransactionExecutor.Interrupted, IsOver: true), runtime.Time.GetTimestamp());
         try
         {
             outcome = Execute(transaction, request, hasTurn, execution.Token);
@@ -467,9 +469,10 @@ internal sealed class LeaderTransactions(
         }
     }
 
+    /// <summary>A turn is not lent during an open entry, because the file's position does not include that yet.</summary>
     private bool MayRun(LeaderTransaction transaction, bool isOnEntry) =>
         transaction.Stage is Waiting waiting
-        && !(isOnEntry && (waiting.IsPostponed || transaction.IsLong))
+        && !(isOnEntry && (waiting.IsPostponed || waiting.Request!.Borrows || transaction.IsLong))
         && _byDatabase[transaction.Start.Database].Turn is var turn
         && (turn == transaction || !(transaction.NeedsTurn || turn is { IsLong: true } || _conflicts.MustWait(transaction)));
 
@@ -511,7 +514,7 @@ internal sealed class LeaderTransactions(
         else if (from != transaction.Origin || request.Number <= transaction.Number)
         {
             // The client's node repeats a request until it has an answer. Executing it again would add an INSERT to the transaction twice.
-            if (transaction.Stage is Idle { Reply: { } reply } && reply.Number == request.Number)
+            if (((transaction.Stage as Idle)?.Reply ?? (transaction.Stage as Lent)?.Reply) is { } reply && reply.Number == request.Number)
             {
                 Reply(from, reply);
             }
@@ -525,22 +528,26 @@ internal sealed class LeaderTransactions(
             Reply(from, new(request.Term, request.Transaction, request.Number, IsOver: true, null, null));
             return;
         }
-        else if (transaction.Stage is not Idle)
+        else if (transaction.Stage is not (Idle or Lent))
         {
             // A node sends a statement only after the last response. If this one is still wanted, the node repeats it.
             return;
         }
 
+        var returnedBytes = transaction.Stage is Lent ? TakeBack(transaction, request.Borrowed) : 0;
         transaction.Move(new Waiting(request));
         transaction.Number = request.Number;
         transaction.RequestDeadline = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
-        if (!transaction.TryReserve(request.Statement is null ? 0 : WriteSize.Of([request.Statement])))
+        if (!transaction.TryReserve(request.Statement is null ? 0 : returnedBytes + WriteSize.Of([request.Statement])))
         {
             Answer(transaction, null, MemoryBudget.ExhaustedInTransaction, isOver: true);
             return;
         }
 
-        if (!transaction.NeedsTurn && (!transaction.Start.IsConcurrent || transaction.IsLong || IsLockingWrite(transaction, request)))
+        if (
+            !transaction.NeedsTurn
+            && (!transaction.Start.IsConcurrent || request.Borrows || transaction.IsLong || IsLockingWrite(transaction, request))
+        )
         {
             transaction.NeedsTurn = true;
             queue.AddTurn(transaction, request.Term);
@@ -554,6 +561,15 @@ internal sealed class LeaderTransactions(
             transaction,
             hasWork: !transaction.NeedsTurn || _byDatabase.GetValueOrDefault(transaction.Start.Database)?.Turn == transaction
         );
+    }
+
+    /// <summary>Takes a lent turn back. The lane checks its statements before it does anything else for the transaction.</summary>
+    /// <returns>Their bytes.</returns>
+    private static long TakeBack(LeaderTransaction transaction, BorrowedWork? work)
+    {
+        transaction.Move(new Idle(null));
+        (transaction.Content!.Unchecked, transaction.Content.Master) = (new(work?.Statements ?? []), work?.Master);
+        return work?.Bytes ?? 0;
     }
 
     /// <summary>A read also comes to the leader if it has failed on its own node. In SQLite, that takes no lock.</summary>
@@ -576,71 +592,16 @@ internal sealed class LeaderTransactions(
     /// <summary>Executes a request without the lock.</summary>
     private StepOutcome Execute(LeaderTransaction transaction, TransactionRequest request, bool hasTurn, CancellationToken interruption)
     {
-        var start = transaction.Start;
-        if (authority.CheckWriter(start.Caller, start.Database, start.AsOf) is { } refusal)
-        {
-            return new(null, refusal, IsOver: true);
-        }
-
-        if (!databases.Names.Contains(start.Database))
-        {
-            return new(null, DatabaseSet.NoSuchDatabase(start.Database), IsOver: true);
-        }
-
-        var content = transaction.Content ?? Begin(transaction);
+        var (start, content) = (transaction.Start, transaction.Content ?? Begin(transaction));
         content.HasTurn = hasTurn;
-        if (request.Statement is not { } statement)
-        {
-            return new(null, null);
-        }
-
-        var bytes = WriteSize.Of([statement]);
-        if (content.Statements.Count >= limits.StatementsMax || content.Bytes + bytes > limits.BytesMax)
-        {
-            var detail =
-                $"A transaction can have at most {limits.StatementsMax} writing statements and {limits.BytesMax} bytes of SQL and "
-                + "parameters. This statement was not executed; commit or roll back the transaction.";
-            return new(null, new(FailureCode.TooLarge, detail));
-        }
-
-        content.Master = request.Via == applied.Rules.Master ? request.Via.Value.Value : content.Master;
-        using var rows = limits.Memory.Open(start.Caller.Share);
-        var rights = new WriteRights(
-            applied.Rules.MayChangeSchema(content.Master ?? transaction.Origin.Value, start.Caller.Client),
-            start.Caller.Role,
-            limits.ResultBytesMax
-        )
-        {
-            ResultMemory = rows,
-            KeepsDamaged = KeepsDamaged,
-            FollowerRoom = FollowerRoom,
-            Interruption = interruption,
-        };
-        var limit = transaction.RequestDeadline.Remaining;
-        var outcome = request.Describes
-            ? databases.Describe(start.Database, content, statement, rights, limit)
-            : databases.Step(start.Database, content, statement, rights, limit);
-        return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
+        return executor.Execute(start, transaction.Origin, content, request, transaction.RequestDeadline.Remaining, interruption);
     }
 
     private TransactionJournal Begin(LeaderTransaction transaction)
     {
-        var start = transaction.Start;
         var context = new TransactionContext(transaction.Id, NextTimeMs(), runtime.NextRandom());
-        var content = new TransactionJournal(context, start.WithoutForeignKeys)
-        {
-            IsConcurrent = start.IsConcurrent,
-            HidesIds = start.HidesIds,
-            HidesRowids = start.HidesRowids,
-            BasisIndex = start.BasisIndex,
-        };
-        foreach (var read in start.Reads)
-        {
-            content.AddRead(read);
-        }
-
         transaction.BegunAt = runtime.Time.GetTimestamp();
-        return transaction.Content = content;
+        return transaction.Content = TransactionExecutor.NewJournal(transaction.Start, context);
     }
 
     private TimeSpan DurationOf(TransactionStart start) =>
@@ -657,6 +618,11 @@ internal sealed class LeaderTransactions(
         {
             End(transaction, failure);
         }
+        else if (transaction.Stage.Request!.Borrows)
+        {
+            reply = reply with { Grant = new(new(databases.PositionOf(transaction.Start.Database)), transaction.Content!.Context) };
+            transaction.Move(new Lent(reply));
+        }
         else
         {
             transaction.Move(new Idle(reply));
@@ -668,7 +634,12 @@ internal sealed class LeaderTransactions(
     /// <summary>Ends a transaction, and answers its request if it has one.</summary>
     private void Abort(LeaderTransaction transaction, Failure reason)
     {
-        if (transaction.Stage.Request is null)
+        if (transaction.Stage is Lent)
+        {
+            // Its next statement would not come here to learn the reason.
+            Expire(transaction, reason);
+        }
+        else if (transaction.Stage.Request is null)
         {
             End(transaction, reason);
         }

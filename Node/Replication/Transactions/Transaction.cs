@@ -35,9 +35,9 @@ internal abstract record TransactionStage
 
 /// <summary>
 /// An interactive transaction, on the client's node. It reads from a snapshot on this node until its first write. After that it runs on the
-/// leader (<see cref="LeaderTransactions"/>), and this class forwards the statements. Only <see cref="Move"/> changes its stage. Not thread
-/// safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/> and
-/// <see cref="FindTimeout"/>.
+/// leader (<see cref="LeaderTransactions"/>), and this class forwards the statements, unless it has borrowed the turn
+/// (<see cref="BorrowedTurns"/>). Only <see cref="Move"/> changes its stage. Not thread safe, except for <see cref="Stage"/>,
+/// <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="ReportProgress"/> and <see cref="FindTimeout"/>.
 /// </summary>
 internal sealed class Transaction(
     Guid id,
@@ -52,7 +52,8 @@ internal sealed class Transaction(
     Authority authority,
     NodeAvailability availability,
     StatementStatistics statistics,
-    LeaderConnection leaderCalls
+    LeaderConnection leaderCalls,
+    BorrowedTurns borrowed
 ) : IDisposable
 {
     /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
@@ -79,6 +80,9 @@ internal sealed class Transaction(
     private Reading? _reading;
     private (NodeId Leader, Term Term)? _leader;
     private long? _basis;
+
+    // From the grant until the leader has answered the request or commit that returns it.
+    private BorrowedTurn? _turn;
 
     // The database that it belongs to; null until this node has it.
     private DatabaseId? _database;
@@ -121,7 +125,7 @@ internal sealed class Transaction(
     internal Term? Term => _leader?.Term;
 
     /// <summary>The memory that it keeps on this node, in bytes.</summary>
-    internal long MemoryBytes => _memory.Bytes;
+    internal long MemoryBytes => _memory.Bytes + (_turn?.MemoryBytes ?? 0);
 
     /// <summary>
     /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
@@ -220,6 +224,15 @@ internal sealed class Transaction(
         if (_leader is var (leader, term))
         {
             leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true });
+        }
+    }
+
+    /// <summary>Reports a borrowed turn's activity to the leader, which sees no statements but enforces the time limits.</summary>
+    internal void ReportProgress()
+    {
+        if (Volatile.Read(ref _turn)?.TakeProgress() is { } work && _leader is var (leader, term))
+        {
+            leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true, Borrowed = work });
         }
     }
 
@@ -505,6 +518,7 @@ internal sealed class Transaction(
         }
 
         EndSnapshot();
+        EndTurn(failure: null);
         if (to is not Committed && _leader is { } leader)
         {
             // This frees the turn at once. It cannot undo a commit that the leader has already proposed.
@@ -523,13 +537,16 @@ internal sealed class Transaction(
             Database = options.Database,
             IsTransaction = true,
             Interactive = new(id),
+            Borrowed = _turn is { } turn ? borrowed.Return(turn) : null,
             IdempotencyKey = key,
             Caller = options.Caller,
         };
 
         // The leader compares the results, executes the statements again, and also records their changes.
         limit += options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
+        limit += commit.Borrowed?.CheckTime ?? TimeSpan.Zero;
         var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
+        EndTurn((result as WriteResult.NotDone)?.Failure);
 
         // The advice of these errors is meant for a write that can be sent again.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
@@ -636,6 +653,23 @@ internal sealed class Transaction(
 
     private void EndSnapshot() => Interlocked.Exchange(ref _reading, null)?.Dispose();
 
+    private void BeginTurn(TransactionStart start, TurnGrant grant)
+    {
+        lock (_lock)
+        {
+            _turn = IsOver ? null : borrowed.Begin(start, grant);
+        }
+    }
+
+    /// <param name="failure">The leader's error for the request or commit that has returned the turn, or null.</param>
+    private void EndTurn(Failure? failure)
+    {
+        if (Interlocked.Exchange(ref _turn, null) is { } turn)
+        {
+            borrowed.End(turn, failure);
+        }
+    }
+
     private Task<StepOutcome> UpgradeAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)
     {
         if (options.Role < TokenRole.Write)
@@ -716,9 +750,31 @@ internal sealed class Transaction(
                     Describes = describes,
                     Via = Via,
                 };
+                if (start is not null && borrowed.ShouldBorrow(_leader.Value.Leader, start, statement))
+                {
+                    request = request with { Statement = null, Borrows = true };
+                }
+                else if (_turn is { } turn)
+                {
+                    var begun = owner.Time.GetTimestamp();
+                    if (await borrowed.TryRunAsync(turn, request, cancellationToken) is { } outcome)
+                    {
+                        _leaderTime += owner.Time.GetElapsedTime(begun);
+                        return outcome;
+                    }
+
+                    request = request with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds, Borrowed = borrowed.Return(turn) };
+                }
+
+                if (IsOver)
+                {
+                    // Its borrowed turn has ended with it, so the leader would execute this statement without the earlier ones.
+                    return Over(Lost());
+                }
+
                 var started = owner.Time.GetTimestamp();
                 var reply = await leaderCalls.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken);
-                _leaderTime += statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
+                _leaderTime += request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
                 if (reply is null && _number == 0 && !IsOver && !deadline.HasPassed)
                 {
                     // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader
@@ -730,6 +786,16 @@ internal sealed class Transaction(
                 if (_number++ == 0)
                 {
                     ForgetReads();
+                }
+
+                EndTurn(reply?.Failure);
+                if (reply?.Grant is { } grant)
+                {
+                    BeginTurn(start!, grant);
+                    if (statement is not null)
+                    {
+                        continue;
+                    }
                 }
 
                 return reply switch

@@ -6,6 +6,7 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
@@ -23,6 +24,7 @@ internal sealed class TransactionRegistry(
     NodeAvailability availability,
     StatementStatistics statistics,
     LeaderConnection leaderCalls,
+    BorrowedTurns borrowed,
     NodeRuntime runtime
 )
 {
@@ -76,7 +78,8 @@ internal sealed class TransactionRegistry(
             authority,
             availability,
             statistics,
-            leaderCalls
+            leaderCalls,
+            borrowed
         );
         _transactions.TryAdd(opened.Id, opened);
         return opened;
@@ -91,6 +94,15 @@ internal sealed class TransactionRegistry(
         }
     }
 
+    /// <summary>Rolls back a transaction that the leader has ended. With a borrowed turn, it would otherwise go on in vain.</summary>
+    public void OnExpired(TransactionReply notice)
+    {
+        if (_transactions.TryGetValue(notice.Transaction, out var transaction) && transaction.Term == notice.Term)
+        {
+            transaction.TryRollBack(notice.Failure!);
+        }
+    }
+
     /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
@@ -100,14 +112,8 @@ internal sealed class TransactionRegistry(
             {
                 transaction.TryRollBack(Transaction.Refused(refusal));
             }
-        }
 
-        while (leaderCalls.Expirations.TryDequeue(out var notice))
-        {
-            if (_transactions.TryGetValue(notice.Transaction, out var transaction) && transaction.Term == notice.Term)
-            {
-                transaction.TryRollBack(notice.Failure!);
-            }
+            transaction.ReportProgress();
         }
 
         // The number of reading transactions of each database. Most sweeps do not need it.

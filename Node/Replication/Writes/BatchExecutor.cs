@@ -402,6 +402,7 @@ internal sealed class BatchExecutor(
         {
             Statements = content!.Statements,
             Interactive = content.Context,
+            Borrowed = null,
             WithoutForeignKeys = content.WithoutForeignKeys,
         };
         write = write with { Command = commit, Master = content.Master };

@@ -15,6 +15,7 @@ internal sealed class WriteSteps(
     DatabaseSet databases,
     WriteScheduler scheduler,
     LeaderTransactions transactions,
+    BorrowedTurns borrowed,
     BatchExecutor batches,
     EntryApplier entries,
     DivergentEntries divergent,
@@ -113,7 +114,8 @@ internal sealed class WriteSteps(
                 batches.Execute(worker, execute);
                 break;
             case WriteStep.Transact(var scope, var open):
-                transactions.Run(scope!.Lane, open, worker.Interruption);
+                borrowed.Run(scope!.Lane, open, worker.Interruption);
+                transactions.Run(scope.Lane, open, worker.Interruption);
                 break;
             case WriteStep.Form(var term):
                 batches.Form(worker, term);

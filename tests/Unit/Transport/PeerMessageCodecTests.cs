@@ -33,6 +33,29 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
+    public void Messages_of_a_lent_turn_have_their_own_kinds()
+    {
+        var (random, id) = (new RandomCommands(8), Guid.AllBitsSet);
+        var work = new BorrowedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: 2);
+        PeerMessage[] messages =
+        [
+            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, false, null), null) { Borrows = true },
+            new TransactionReply(new(1), id, 1, IsOver: false, null, null) { Grant = new(new(5), new(id, 6, ulong.MaxValue)) },
+            new TransactionRequest(new(1), id, 2, 100, null, work.Statements[0].Statement) { Borrowed = work },
+            new ForwardedWrite(new(1), 1, 100, 0, new() { Interactive = new(id), Borrowed = work with { Master = null } }),
+        ];
+
+        messages.Select(message => (int)Encode([message])[0]).Should().Equal(43, 44, 43, 42);
+        messages.Should().OnlyContain(message => message.Protocol == ProtocolVersion.RowHashes);
+        Encode(PeerMessageCodec.ReadAll(Encode(messages), _from, _to)).Should().Equal(Encode(messages));
+        for (var i = 0; i < 2000; i++)
+        {
+            var bytes = random.Damage(Encode(messages));
+            CodecTests.OnlyInvalidData(() => PeerMessageCodec.ReadAll(bytes, _from, _to), bytes);
+        }
+    }
+
+    [Fact]
     public void Version_0_4_reads_an_internal_error_as_an_SQL_error()
     {
         var refused = new WriteRefused(new(1, 2, 3), new(4), new(FailureCode.Internal, "bug"));

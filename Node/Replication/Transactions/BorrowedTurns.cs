@@ -1,0 +1,223 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Transactions;
+
+/// <summary>
+/// Executes the statements of this node's clients while the leader lends it their turn (docs/adr/0053). They run in their database's lane,
+/// in a savepoint that is always rolled back. This node answers only with results and errors that follow from the data. In every other case
+/// the transaction returns the turn, and the leader decides. Thread safe.
+/// </summary>
+internal sealed class BorrowedTurns(
+    NodeId self,
+    DatabaseSet databases,
+    TransactionExecutor executor,
+    WriteScheduler scheduler,
+    RaftLoop raft,
+    ReplicaPosition position,
+    HealthMonitor health,
+    ReplicaVerifier verifier,
+    AppliedState applied,
+    TransactionLimits limits,
+    NodeRuntime runtime
+)
+{
+    /// <summary>How long this node may need for the entries before the turn. All writers of the database wait meanwhile.</summary>
+    private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>The leader executes each statement once more to check it. For a slower one, that costs more than a round trip.</summary>
+    private static readonly TimeSpan _statementMax = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>How long a database's turns are not borrowed after a wrong result, so that the client's next attempt succeeds.</summary>
+    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
+
+    /// <summary>Parts of the names that show a file or a connection, such as root pages, which differ between sound replicas.</summary>
+    private static readonly SearchValues<string> _namesOfFile = SearchValues.Create(
+        ["sqlite_", "pragma_", "dbstat", InternalSchema.Prefix],
+        StringComparison.OrdinalIgnoreCase
+    );
+
+    private readonly ConcurrentDictionary<string, Deadline> _paused = [];
+
+    // Guards what waits for the lanes: requests, and the databases whose savepoint is no longer needed.
+    private readonly Lock _lock = new();
+    private readonly List<Call> _calls = [];
+    private readonly HashSet<string> _abandoned = [];
+
+    /// <summary>Whether a transaction's first request should ask for the turn instead of carrying its statement, if it has one.</summary>
+    public bool ShouldBorrow(NodeId leader, TransactionStart start, Statement? statement) =>
+        leader != self
+        && applied.Rules.Protocol >= ProtocolVersion.RowHashes
+        && (!start.IsConcurrent || (start.LocksAtFirstWrite && statement is not null && !new StatementShape(statement.Sql).IsRead))
+        && (statement is null || IsAboutRows(statement.Sql))
+        && databases.RefusalToWrite(start.Database) is null
+        && health.IsTrusted(start.Database)
+        && !IsPaused(start.Database);
+
+    /// <summary>Accepts a turn. The caller must <see cref="End"/> it.</summary>
+    public BorrowedTurn Begin(TransactionStart start, TurnGrant grant) => new(start, grant, limits.Memory.Open(start.Caller.Share));
+
+    /// <summary>Executes a request on this node.</summary>
+    /// <returns>Null if the caller must <see cref="Return"/> the turn, and send the request to the leader.</returns>
+    public async Task<StepOutcome?> TryRunAsync(BorrowedTurn turn, TransactionRequest request, CancellationToken cancellationToken)
+    {
+        // Half of a transaction's size fits into one message together with the largest next statement, even with three bytes per character.
+        var (database, statement) = (turn.Start.Database, request.Statement!);
+        if (!IsAboutRows(statement.Sql) || !turn.TryBegin(request.Describes ? 0 : WriteSize.Of([statement]), limits.BytesMax / 2))
+        {
+            return null;
+        }
+
+        // Most of the client's time must remain for the leader.
+        var limit = TimeSpan.FromMilliseconds(Math.Min(_statementMax.TotalMilliseconds, request.RemainingMs / 10.0));
+        if (position.AppliedOf(database) < turn.Position)
+        {
+            using var timeout = runtime.Time.DeadlineAfter(limit < _catchUpMax ? limit : _catchUpMax).CancelAfter(cancellationToken);
+            await position.WaitForAsync(database, turn.Position, timeout.Token).SuppressThrowing();
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        if (position.AppliedOf(database) < turn.Position)
+        {
+            return null;
+        }
+
+        var call = new Call(turn, request, limit, runtime.NewCompletion<(StepOutcome?, TimeSpan)>());
+        lock (_lock)
+        {
+            _calls.Add(call);
+        }
+
+        scheduler.TransactionChanged(database, hasWork: true);
+        try
+        {
+            var (outcome, time) = await call.Completion.Task.WaitAsync(2 * limit, runtime.Time, cancellationToken);
+            return
+                outcome is { IsOver: false, Result: var result, Failure: var failure }
+                && (failure is null || SeenResult.DependsOnData(failure))
+                && turn.TryAnswer(request.Describes ? null : new(statement, SeenResult.DigestOf(result, failure)), time)
+                ? outcome
+                : null;
+        }
+        catch (TimeoutException)
+        {
+            // The lane may wait for a snapshot, a vote or the disk.
+            return null;
+        }
+    }
+
+    /// <inheritdoc cref="BorrowedTurn.Return"/>
+    public BorrowedWork Return(BorrowedTurn turn)
+    {
+        var work = turn.Return();
+        Abandon(turn);
+        return work;
+    }
+
+    /// <summary>The leader has the statements of a turn, or its transaction has ended.</summary>
+    /// <param name="failure">Why the transaction has ended, or null.</param>
+    public void End(BorrowedTurn turn, Failure? failure)
+    {
+        // After a return, the savepoint may already be that of the next transaction.
+        var wasReturned = turn.Interruption.IsCancellationRequested;
+        turn.End();
+        if (!wasReturned)
+        {
+            Abandon(turn);
+        }
+
+        if (failure?.Detail == TransactionJournal.Differs.Detail)
+        {
+            _paused[turn.Start.Database] = runtime.Time.DeadlineAfter(_pause);
+            verifier.Suspect(turn.Start.Database);
+        }
+    }
+
+    /// <summary>Executes the waiting requests of a database, and undoes a turn that is over. Needs its lane.</summary>
+    /// <param name="entry">Its open entry, or null.</param>
+    /// <param name="interruption">Stops the running statement.</param>
+    public void Run(string database, OpenEntry? entry, CancellationToken interruption)
+    {
+        List<Call> due;
+        bool isAbandoned;
+        lock (_lock)
+        {
+            (due, isAbandoned) = (_calls.FindAll(call => call.Turn.Start.Database == database), _abandoned.Remove(database));
+            _calls.RemoveAll(call => call.Turn.Start.Database == database);
+        }
+
+        try
+        {
+            if (isAbandoned)
+            {
+                databases.Suspend(database);
+            }
+
+            foreach (var (turn, request, limit, completion) in due.Where(call => entry is null && HasGrantedContent(call)))
+            {
+                using var execution = CancellationTokenSource.CreateLinkedTokenSource(interruption, turn.Interruption);
+                var started = runtime.Time.GetTimestamp();
+                turn.Content.HasTurn = true;
+                var outcome = executor.Execute(turn.Start, self, turn.Content, request, limit, execution.Token);
+                completion.SetResult((outcome, runtime.Time.GetElapsedTime(started)));
+            }
+        }
+        finally
+        {
+            due.ForEach(call => call.Completion.TrySetResult(default));
+        }
+    }
+
+    /// <summary>
+    /// Whether a statement only reads or changes rows, or is about a savepoint. Changes of the schema are often slow, and only the leader
+    /// knows for certain which node is the master.
+    /// </summary>
+    private static bool IsAboutRows(string sql) =>
+        new StatementShape(sql) is { ChangesRows: true } or { Verb: "SELECT" or "VALUES" } or { Control: not null }
+        && !sql.AsSpan().ContainsAny(_namesOfFile);
+
+    /// <summary>
+    /// The leader's notice of a lost turn can be late or lost, and other clients' writes, a restore or a drop arrive meanwhile. Each of
+    /// them changes the file's position. Without this check, the client would see two states in one transaction.
+    /// </summary>
+    private bool HasGrantedContent(Call call) =>
+        call.Turn is { Interruption.IsCancellationRequested: false, Start.Database: var database }
+        && databases.PositionOf(database) == call.Turn.Position.Value
+        && raft.Leadership.Term == call.Request.Term
+        && health.IsTrusted(database);
+
+    private bool IsPaused(string database) =>
+        _paused.TryGetValue(database, out var end) && !(end.HasPassed && _paused.TryRemove(database, out _));
+
+    private void Abandon(BorrowedTurn turn)
+    {
+        Call? waiting;
+        lock (_lock)
+        {
+            waiting = _calls.Find(call => call.Turn == turn);
+            _calls.RemoveAll(call => call.Turn == turn);
+            _abandoned.Add(turn.Start.Database);
+        }
+
+        waiting?.Completion.SetResult(default);
+        scheduler.TransactionChanged(turn.Start.Database, hasWork: true);
+    }
+
+    /// <param name="Completion">Gets no outcome if the request was not executed.</param>
+    private sealed record Call(
+        BorrowedTurn Turn,
+        TransactionRequest Request,
+        TimeSpan Limit,
+        TaskCompletionSource<(StepOutcome? Outcome, TimeSpan Time)> Completion
+    );
+}

@@ -1,0 +1,107 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Transactions;
+
+/// <summary>
+/// Executes a statement of an interactive transaction with its permissions and limits, on the leader and during a borrowed turn alike. It
+/// has no state. The caller has the database's lane.
+/// </summary>
+internal sealed class TransactionExecutor(
+    DatabaseSet databases,
+    AppliedState applied,
+    Authority authority,
+    DamagePolicy damage,
+    DiskMonitor disks,
+    TransactionLimits limits
+)
+{
+    public static Failure Interrupted { get; } =
+        new(
+            FailureCode.TransactionLost,
+            "The statement was interrupted, because its database is being dropped or replaced, or because the leader changes. The "
+                + "transaction was rolled back; run it again from the beginning."
+        );
+
+    /// <summary>The journal of a transaction that has at most read from a snapshot so far.</summary>
+    public static TransactionJournal NewJournal(TransactionStart start, TransactionContext context)
+    {
+        var content = new TransactionJournal(context, start.WithoutForeignKeys)
+        {
+            IsConcurrent = start.IsConcurrent,
+            HidesIds = start.HidesIds,
+            HidesRowids = start.HidesRowids,
+            BasisIndex = start.BasisIndex,
+        };
+        foreach (var read in start.Reads)
+        {
+            content.AddRead(read);
+        }
+
+        return content;
+    }
+
+    /// <summary>Executes or describes the statement of a request. Without one, only checks that the transaction may go on.</summary>
+    /// <param name="origin">The client's node.</param>
+    /// <param name="interruption">Stops the statement, and ends its transaction.</param>
+    public StepOutcome Execute(
+        TransactionStart start,
+        NodeId origin,
+        TransactionJournal content,
+        TransactionRequest request,
+        TimeSpan limit,
+        CancellationToken interruption
+    )
+    {
+        if (authority.CheckWriter(start.Caller, start.Database, start.AsOf) is { } refusal)
+        {
+            return new(null, refusal, IsOver: true);
+        }
+
+        if (!databases.Names.Contains(start.Database))
+        {
+            return new(null, DatabaseSet.NoSuchDatabase(start.Database), IsOver: true);
+        }
+
+        if (request.Statement is not { } statement)
+        {
+            return new(null, null);
+        }
+
+        content.Master = request.Via == applied.Rules.Master ? request.Via.Value.Value : content.Master;
+        using var rows = limits.Memory.Open(start.Caller.Share);
+        var rights = new WriteRights(
+            applied.Rules.MayChangeSchema(content.Master ?? origin.Value, start.Caller.Client),
+            start.Caller.Role,
+            limits.ResultBytesMax
+        )
+        {
+            ResultMemory = rows,
+            KeepsDamaged = damage.KeepsDamaged,
+            FollowerRoom = () => disks.FollowerRoom,
+            Interruption = interruption,
+        };
+
+        // The statements of a borrowed turn come first, because they count towards the size.
+        var outcome =
+            content.HasUnchecked && databases.Check(start.Database, content, rights, limit) is { IsOver: true } lost ? lost
+            : FindExcess(content, statement) is { } excess ? new(null, excess)
+            : request.Describes ? databases.Describe(start.Database, content, statement, rights, limit)
+            : databases.Step(start.Database, content, statement, rights, limit);
+        return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
+    }
+
+    private Failure? FindExcess(TransactionJournal content, Statement statement) =>
+        content.Statements.Count >= limits.StatementsMax || content.Bytes + WriteSize.Of([statement]) > limits.BytesMax
+            ? new(
+                FailureCode.TooLarge,
+                $"A transaction can have at most {limits.StatementsMax} writing statements and {limits.BytesMax} bytes of SQL and "
+                    + "parameters. This statement was not executed; commit or roll back the transaction."
+            )
+            : null;
+}
