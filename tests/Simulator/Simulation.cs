@@ -52,6 +52,7 @@ internal sealed class Simulation
             new TicketWorkload(cluster, databases[1]),
             new StockWorkload(cluster, databases[2]),
             new ConflictWorkload(cluster),
+            new TurnWorkload(cluster),
         ];
         _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
     }

@@ -69,6 +69,20 @@ mutate lease-before-upgrade $lease '_isAllowed && ' ''
 # Broken rules of numbered ids.
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'
 
+# Broken rules of the lent turn.
+turns=Replication/Transactions
+mutate turn-lent-on-entry $turns/LeaderTransactions.cs 'waiting.Request!.Borrows' 'false'
+mutate lent-turn-not-exclusive $turns/LeaderTransactions.cs '|| request.Borrows' ''
+mutate lost-turn-commits $turns/LeaderTransactions.cs 'Expire(transaction, timeout);' \
+  'if (transaction.Stage is Lent) queue.EndTurn(transaction); else Expire(transaction, timeout);'
+mutate returned-work-dropped $turns/LeaderTransactions.cs 'TakeBack(transaction, request.Borrowed)' 'TakeBack(transaction, null)'
+mutate borrower-behind $turns/BorrowedTurns.cs 'start, grant, limits' \
+  'start, grant with { Position = new(databases.PositionOf(start.Database)) }, limits'
+mutate borrower-ahead $turns/BorrowedTurns.cs 'databases.PositionOf(database) == call.Turn.Position.Value' 'true'
+mutate borrows-before-upgrade $turns/BorrowedTurns.cs 'applied.Rules.Protocol >= ProtocolVersion.RowHashes' 'true'
+mutate borrower-has-own-seed $turns/BorrowedTurn.cs 'grant.Context' 'grant.Context with { Seed = 0 }'
+mutate turn-not-compared Database/Writes/TransactionSavepoint.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
+
 # Broken rules where two features meet.
 mutate violations-not-reset Database/Writes/WriteExecutor.cs 'connection.ResetForeignKeyViolations();' ''
 mutate offline-ignores-schema Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' 'false'

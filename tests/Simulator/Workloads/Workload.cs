@@ -117,7 +117,20 @@ internal abstract class Workload(RandomCluster cluster)
     protected async Task<bool> OutliveAsync(SimulatedProcess process, TransactionOptions options, string sql, Func<Task<bool>> end)
     {
         Task<bool>? ending = null;
-        var result = await TransactAsync(process, options with { Mode = TransactionMode.Concurrent }, sql, () => ending = end());
+
+        // With the turn, it must soon make way for other writers.
+        options = Random.Pick(
+            options with
+            {
+                Mode = TransactionMode.Concurrent,
+            },
+            options with
+            {
+                Mode = TransactionMode.Immediate,
+                Duration = TimeSpan.FromMilliseconds(200),
+            }
+        );
+        var result = await TransactAsync(process, options, sql, () => ending = end());
         var hasEnded = await (ending ?? end());
         Require(
             !hasEnded || !process.IsRunning || result is not WriteResult.Done,
