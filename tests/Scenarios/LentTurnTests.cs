@@ -76,6 +76,37 @@ public sealed class LentTurnTests
     }
 
     [Scenario]
+    public async Task Turn_is_returned_before_its_check_would_take_long()
+    {
+        const string Slow = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 20000) SELECT count(*) FROM c";
+        await using var cluster = await ScenarioCluster.StartAsync();
+        using var transaction = await BeginAsync(cluster[1], _immediate, Insert, Slow);
+        SentStatements(cluster).Should().BeEmpty();
+
+        for (var end = cluster.Loop.Now + TimeSpan.FromSeconds(2); cluster.Loop.Now < end; )
+        {
+            await RunAsync(transaction, Slow);
+        }
+
+        SentStatements(cluster).Should().Contain(Slow);
+        Done(await transaction.CommitAsync(_limit, default));
+    }
+
+    [Scenario]
+    public async Task Random_names_of_columns_are_no_difference()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        using var transaction = await BeginAsync(
+            cluster[1],
+            _immediate,
+            Insert,
+            "SELECT * FROM (SELECT 1 a, 2 a, 3 a, 4 a, 5 a, 6 a, 7 a)"
+        );
+
+        Done(await transaction.CommitAsync(_limit, default));
+    }
+
+    [Scenario]
     public async Task Grant_waits_for_the_open_entry()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
@@ -107,6 +138,8 @@ public sealed class LentTurnTests
         (cluster.Loop.Now - started).Should().BeLessThan(TimeSpan.FromMilliseconds(100));
         held.Release();
         Done(await transaction.CommitAsync(_limit, default));
+        (await BeginAsync(cluster[1], _immediate, "SELECT 'next'")).Dispose();
+        SentStatements(cluster).Should().Contain("SELECT 'next'", "a node that lags would keep each turn idle");
         await cluster.CheckAsync();
     }
 

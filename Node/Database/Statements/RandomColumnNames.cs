@@ -18,6 +18,10 @@ internal static class RandomColumnNames
         WHERE name <> ?1 AND instr(sql, ?2)
         """;
 
+    /// <summary>Whether a result has the last regular name, so that further ones may be random.</summary>
+    public static bool MayBeAmong(IEnumerable<string> columns) =>
+        columns.Any(column => column is [.., ':', (char)('0' + RegularNumberMax)]);
+
     /// <summary>Renames such columns in a table that has just been created.</summary>
     /// <param name="sql">The statement that has created it.</param>
     /// <returns>Whether there were any. Then SQLite must read the schema again.</returns>

@@ -49,12 +49,16 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
 
     public long MemoryBytes => memory.Bytes;
 
-    /// <summary>Begins a request. False if the turn has ended, or cannot keep that many more bytes.</summary>
-    public bool TryBegin(long bytes, long bytesMax)
+    /// <summary>Begins a request. False if the turn has ended, has taken too long, or cannot keep that many more bytes.</summary>
+    public bool TryBegin(long bytes, long bytesMax, TimeSpan spentMax)
     {
         lock (_lock)
         {
-            return _stage != Stage.Ended && (_bytes += bytes) <= bytesMax && memory.TryResize(_bytes) && Move(Stage.Running);
+            return _stage != Stage.Ended
+                && _spent <= spentMax
+                && (_bytes += bytes) <= bytesMax
+                && memory.TryResize(_bytes)
+                && Move(Stage.Running);
         }
     }
 
@@ -80,7 +84,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
     {
         lock (_lock)
         {
-            (var isActive, _hasProgress) = (_hasProgress || _stage == Stage.Running, false);
+            (var isActive, _hasProgress) = (_hasProgress || _stage is Stage.Running or Stage.Returned, false);
             return isActive ? new([], (int)_spent.TotalMilliseconds, _master) : null;
         }
     }

@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -32,6 +33,15 @@ internal sealed class BorrowedTurns(
     NodeRuntime runtime
 )
 {
+    /// <summary>
+    /// A turn is returned when its statements have taken this many times the limit of one, at most a second. The leader checks them in one
+    /// step, which neither other writers nor an operator can end, and which must fit into the time of one request.
+    /// </summary>
+    private const int SpentFactor = 4;
+
+    /// <summary>How long a database's turns are not borrowed after this node was late. Otherwise it would keep each turn idle.</summary>
+    private static readonly TimeSpan _latePause = TimeSpan.FromSeconds(1);
+
     /// <summary>How long this node may need for the entries before the turn. All writers of the database wait meanwhile.</summary>
     private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(50);
 
@@ -71,15 +81,19 @@ internal sealed class BorrowedTurns(
     /// <returns>Null if the caller must <see cref="Return"/> the turn, and send the request to the leader.</returns>
     public async Task<StepOutcome?> TryRunAsync(BorrowedTurn turn, TransactionRequest request, CancellationToken cancellationToken)
     {
+        // Most of the client's time must remain for the leader.
+        var limit = TimeSpan.FromMilliseconds(Math.Min(_statementMax.TotalMilliseconds, request.RemainingMs / 10.0));
+
         // Half of a transaction's size fits into one message together with the largest next statement, even with three bytes per character.
         var (database, statement) = (turn.Start.Database, request.Statement!);
-        if (!IsAboutRows(statement.Sql) || !turn.TryBegin(request.Describes ? 0 : WriteSize.Of([statement]), limits.BytesMax / 2))
+        if (
+            !IsAboutRows(statement.Sql)
+            || !turn.TryBegin(request.Describes ? 0 : WriteSize.Of([statement]), limits.BytesMax / 2, SpentFactor * limit)
+        )
         {
             return null;
         }
 
-        // Most of the client's time must remain for the leader.
-        var limit = TimeSpan.FromMilliseconds(Math.Min(_statementMax.TotalMilliseconds, request.RemainingMs / 10.0));
         if (position.AppliedOf(database) < turn.Position)
         {
             using var timeout = runtime.Time.DeadlineAfter(limit < _catchUpMax ? limit : _catchUpMax).CancelAfter(cancellationToken);
@@ -89,6 +103,7 @@ internal sealed class BorrowedTurns(
         cancellationToken.ThrowIfCancellationRequested();
         if (position.AppliedOf(database) < turn.Position)
         {
+            _paused.TryAdd(database, runtime.Time.DeadlineAfter(_latePause));
             return null;
         }
 
@@ -105,6 +120,7 @@ internal sealed class BorrowedTurns(
             return
                 outcome is { IsOver: false, Result: var result, Failure: var failure }
                 && (failure is null || SeenResult.DependsOnData(failure))
+                && !RandomColumnNames.MayBeAmong(result?.Rows?.Columns ?? [])
                 && turn.TryAnswer(request.Describes ? null : new(statement, SeenResult.DigestOf(result, failure)), time)
                 ? outcome
                 : null;
@@ -112,6 +128,7 @@ internal sealed class BorrowedTurns(
         catch (TimeoutException)
         {
             // The lane may wait for a snapshot, a vote or the disk.
+            _paused.TryAdd(database, runtime.Time.DeadlineAfter(_latePause));
             return null;
         }
     }
