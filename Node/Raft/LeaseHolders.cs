@@ -38,7 +38,7 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
         var holder = _holders.GetValueOrDefault(follower) ?? (_holders[follower] = new());
 
         // A follower that still asks but confirms no entries would otherwise stop all writes for ever.
-        if (now < holder.RefusedUntil || lag > (holder.HasStalled ? 0 : LagMax) || now - holder.Lacks?.Since > 2 * _meanDelayMax)
+        if (now < holder.RefusedUntil || lag > (holder.StalledAt is null ? LagMax : 0) || now - holder.Lacks?.Since > 2 * _meanDelayMax)
         {
             return false;
         }
@@ -60,9 +60,10 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
             if (holder.Lacks is var (index, since) && (match >= index || !isHeld))
             {
                 holder.Delayed(now - since, now);
-                holder.HasStalled = match < index;
+                holder.StalledAt = index;
             }
 
+            holder.StalledAt = match < holder.StalledAt ? holder.StalledAt : null;
             if (isHeld && match < reached)
             {
                 holder.Lacks ??= (reached, now);
@@ -86,8 +87,8 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
         private TimeSpan _meanDelay;
         private TimeSpan _refusalTime = _refusalTimeMin;
 
-        /// <summary>Whether its last delay has ended only with its lease.</summary>
-        public bool HasStalled { get; set; }
+        /// <summary>The entry that it has lacked until its lease ended; null if it has that by now.</summary>
+        public LogIndex? StalledAt { get; set; }
 
         public TimeSpan HeldUntil { get; set; }
 
@@ -101,7 +102,7 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
         {
             _meanDelay += (delay - _meanDelay) / MeanCount;
             Lacks = null;
-            if (_meanDelay > _meanDelayMax)
+            if (_meanDelay > _meanDelayMax && now >= RefusedUntil)
             {
                 (RefusedUntil, _meanDelay) = (now + _refusalTime, _meanDelayMax);
                 _refusalTime *= _refusalTime < _refusalTimeMax ? 2 : 1;
