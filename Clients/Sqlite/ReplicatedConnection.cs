@@ -264,7 +264,7 @@ internal sealed class ReplicatedConnection
                 }
                 else if (IsAutocommit && WriteCount > _writeCountAtBegin)
                 {
-                    _file.Committed(_hasData);
+                    _file.Committed(_hasData == false ? FindWhetherDataRemains() : _hasData);
                 }
 
                 return reader;
@@ -394,6 +394,20 @@ internal sealed class ReplicatedConnection
     }
 
     private int Shown(int code) => UsesExtendedCodes ? code : code & 0xff;
+
+    /// <summary>False if a <c>DROP</c> has left the database empty; otherwise null, which keeps what the marker says.</summary>
+    private bool? FindWhetherDataRemains()
+    {
+        try
+        {
+            return Query("SELECT 1 FROM sqlite_master LIMIT 1") is [] ? false : null;
+        }
+        catch (DistDbException)
+        {
+            // The DROP is committed, and must not be reported as failed. At worst, the next start asks about an empty database.
+            return null;
+        }
+    }
 
     private StatementResult Fetch(BoundStatement statement)
     {

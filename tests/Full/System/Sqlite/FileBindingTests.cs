@@ -260,7 +260,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
     [InlineData(true)]
     public async Task Marker_whose_database_is_gone_is_refused_until_it_is_deleted(bool isCreatedAgain)
     {
-        _file.Run(Seed);
+        _file.Run($"{Seed}; DROP TABLE IF EXISTS other");
         (await shared.Cluster.Master.ExecAsync($"DROP DATABASE {_file.Database}")).IsOk.Should().BeTrue();
         (!isCreatedAgain || (await shared.Cluster.Master.ExecAsync($"CREATE DATABASE {_file.Database}")).IsOk).Should().BeTrue();
         _file.Restart();
