@@ -9,7 +9,7 @@ namespace DistDb.Sqlite;
 /// </summary>
 internal sealed class AnswerCache
 {
-    /// <summary>The size for all files together, in characters; about 20 MB. When it is reached, the cache begins anew.</summary>
+    /// <summary>The size for all files together, in characters; about 20 MB. When it is reached, the cache is emptied.</summary>
     private const int SizeMax = 10 << 20;
 
     private const int RowSize = 200;

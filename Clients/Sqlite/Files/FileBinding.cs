@@ -43,7 +43,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
                 return;
             }
 
-            // An application may begin anew after it has deleted its file, but only if the data has gone with it.
+            // An application may start again after it has deleted its file, but only if the data has gone with it.
             using var database = RemoteDatabase.Open(source);
             if (_watch is not null && !isIntact && database.ReadState() == DatabaseState.HasContent)
             {
