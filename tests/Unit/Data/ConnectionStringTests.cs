@@ -26,7 +26,7 @@ public sealed class ConnectionStringTests
     [InlineData("Servers=http://a:8080,https://b:8080", "*http and https*")]
     [InlineData("Servers=http://a:8080/path", "*http://a:8080/path*")]
     [InlineData("Servers=,", "*is empty*")]
-    [InlineData("Consistency=eventual", "*local or strong*")]
+    [InlineData("Consistency=eventual", "*local, leased or strong*")]
     [InlineData("Command Timeout=-1", "*a number of seconds*")]
     public void Invalid_connection_strings_are_rejected(string text, string message)
     {
