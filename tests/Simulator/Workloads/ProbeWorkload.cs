@@ -65,9 +65,12 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
             await Cluster.DrawProcessAsync(),
             Random.Pick(RandomCluster.Databases)
         );
-        if (reader.Node?.Replica.Raft is { Leadership.IsLeader: false } raft && raft.Lease.FindIndex() is not null && Random.Next(3) == 0)
+        var holders = Cluster.Machines.Where(machine =>
+            machine.Node?.Replica.Raft is { Leadership.IsLeader: false } raft && raft.Lease.FindIndex() is not null
+        );
+        if (holders.ToArray() is [_, ..] found && Random.Next(3) == 0)
         {
-            _ = Cluster.FailFastAsync(DelayHolderAsync(reader.Id));
+            _ = Cluster.FailFastAsync(DelayHolderAsync(Random.Pick(found).Process!, database));
         }
 
         var write = Cluster.WriteAsync(writer, RandomCluster.Write(database, "UPDATE probe SET n = n + 1 RETURNING n"));
@@ -98,15 +101,20 @@ internal sealed class ProbeWorkload(RandomCluster cluster) : Workload(cluster)
     }
 
     /// <summary>Lets a lease run out while a write waits for it. Often the holder's renewal arrives late, but before that entry.</summary>
-    private async Task DelayHolderAsync(int holder)
+    private async Task DelayHolderAsync(SimulatedProcess holder, string database)
     {
         var isDeaf = Random.Next(2) == 0;
-        var entries = Cluster.Network.Drop(letter => letter.To == holder && letter.Raft is AppendEntries);
-        var renewals = Cluster.Network.Hold(letter => letter.To == holder && letter.Raft is ReadIndexResponse && isDeaf);
+        var entries = Cluster.Network.Drop(letter => letter.To == holder.Id && letter.Raft is AppendEntries);
+        var renewals = Cluster.Network.Hold(letter => letter.To == holder.Id && letter.Raft is ReadIndexResponse && isDeaf);
         await Cluster.Loop.DelayAsync(TimeSpan.FromMilliseconds(Random.Next(30, 90)));
+
+        // This read begins a new round, so that the late answer belongs to an earlier one.
+        var read = Random.Next(2) == 0 ? ReadAsync(holder, database, new(IsStrong: true)) : Task.CompletedTask;
+        await Cluster.Loop.DelayAsync(TimeSpan.FromMilliseconds(1));
         renewals.Release();
         await Cluster.Loop.DelayAsync(TimeSpan.FromMilliseconds(40));
         entries.Remove();
+        await read;
     }
 
     /// <summary>Only <see cref="ReadBehindWriteAsync"/> writes the counter, so a minimum index is that of its last value.</summary>
