@@ -9,6 +9,6 @@ internal sealed record BorrowedWork(IReadOnlyList<SeenResult> Statements, int Sp
     /// <summary>The approximate size of the statements.</summary>
     public long Bytes { get; } = Statements.Sum(seen => WriteSize.Of([seen.Statement]));
 
-    /// <summary>How much later the leader may respond because it executes them first, perhaps on a slower machine.</summary>
+    /// <summary>How much later the leader may respond because it executes them first, possibly on a slower machine.</summary>
     public TimeSpan CheckTime => TimeSpan.FromMilliseconds(3L * SpentMs);
 }
