@@ -208,8 +208,15 @@ internal sealed class PromiseChecker
         _watches.ForEach(watch => watch.Look());
         CheckLeases();
         CheckDurability();
-        foreach (var node in _cluster.Running.Where(node => !_cluster.Machines[node.Id.Value].Clock.IsFrozen))
+        foreach (var node in _cluster.Running)
         {
+            if (_cluster.Machines[node.Id.Value].Clock.IsFrozen)
+            {
+                // A frozen node notices nothing. Otherwise an election of 3 ms just after it wakes would count as seconds without a leader.
+                _absences[node] = _absences.GetValueOrDefault(node) with { HadLeaderAt = _cluster.Loop.Now };
+                continue;
+            }
+
             _log.Compare(node);
             CheckTruncation(node);
             CheckInstalled(node);
