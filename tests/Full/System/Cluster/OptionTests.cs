@@ -166,6 +166,8 @@ public sealed class OptionTests : IDisposable
 
         await ShouldPrintAsync("man", ".TH");
         await ShouldPrintAsync("init db.example.org --to {folder}/new --backup-to /backups", "--from /backups");
+        await ShouldPrintAsync("run --extract {folder}/hook", "DistDb.StartupHook.dll");
+        await ShouldRunProgramAsync();
         await ShouldGiveUpAsync();
         await ShouldLaunchAsync();
 
@@ -243,6 +245,19 @@ public sealed class OptionTests : IDisposable
                 )
             ).Output.Contains("\n1", StringComparison.Ordinal)
         );
+    }
+
+    /// <summary>The program prints the variables that tell the startup hook how to connect.</summary>
+    private async Task ShouldRunProgramAsync()
+    {
+        var options = Split("run --file app.db --database hooked --keywords Consistency=strong --token-file {folder}/token");
+        string[] arguments = [.. options, .. HostAndPort, "--ca", _authority.CaPath, "--", "env"];
+        Note(arguments);
+        using var tool = DistDbProcess.Start(_cluster.Folder, new Dictionary<string, string>(), arguments);
+        (await tool.WaitForExitAsync(TimeSpan.FromSeconds(60))).Should().Be(ExitCode.Failure);
+        tool.Errors.Should().Contain("has not loaded DistDb", "it is no .NET program");
+        tool.Output.Should().ContainAll("app.db", "hooked", _authority.CaPath, $":{_cluster[2].Address.Port}");
+        tool.Output.Should().ContainEquivalentOf("Consistency=strong");
     }
 
     private async Task ShouldMoveAsync(string database)
@@ -352,6 +367,7 @@ public sealed class OptionTests : IDisposable
         [
             "shell -c .tables",
             "migrate {folder} --databases main",
+            "run --file app.db --database main env",
             "status",
             "health",
             "show-all",

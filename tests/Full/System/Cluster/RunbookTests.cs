@@ -127,7 +127,7 @@ public sealed partial class RunbookTests : IAsyncDisposable
                 break;
             case "An application waits at its start":
                 await WriteAsync("CREATE TABLE IF NOT EXISTS __EFMigrationsLock (Id INTEGER PRIMARY KEY, Timestamp TEXT)");
-                await WriteAsync("REPLACE INTO __EFMigrationsLock VALUES (1, datetime())");
+                await WriteAsync("REPLACE INTO __EFMigrationsLock VALUES (1, '2026-01-01 12:00:00')");
                 break;
             case "Writes are blocked":
                 await BlockAsync();
