@@ -25,6 +25,8 @@ const smtp4dev = folder => ({
     ...[`--urls=${url}`, `--smtpport=${port}`, '--imapport=0', '--pop3port=0', '--allowremoteconnections-', '--disableipv6'],
     ...[`--db=${file}`, `--baseappdatapath=${dirname(file)}`, '--messagestokeep=100000', '--sessionstokeep=100000'],
   ],
+  // Version 3.15.0 answers 250 even then: findings/smtp4dev-accepts-unsaved-mail.sh.
+  hiddenFailure: /TaskQueue action threw an unhandled exception(?:(?!\n\[)[^])*?\.ProcessMessage\(/g,
   async add({ port }, item) {
     const socket = connect({ port, host: '127.0.0.1', signal: limit() });
     const lines = ['HELO test', 'MAIL FROM:<a@example.com>', 'RCPT TO:<b@example.com>', 'DATA', `Subject: ${item}\r\n\r\ntext\r\n.`];
