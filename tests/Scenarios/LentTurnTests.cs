@@ -92,16 +92,13 @@ public sealed class LentTurnTests
         Done(await transaction.CommitAsync(_limit, default));
     }
 
-    [Scenario]
-    public async Task Random_names_of_columns_are_no_difference()
+    [ScenarioTheory]
+    [InlineData("SELECT * FROM (SELECT 1 a, 2 a, 3 a, 4 a, 5 a, 6 a, 7 a)")]
+    [InlineData("SELECT f.* FROM w LEFT JOIN (w a, w b, w c, w d, w e, w f) ON 1")]
+    public async Task Random_names_of_columns_are_no_difference(string query)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        using var transaction = await BeginAsync(
-            cluster[1],
-            _immediate,
-            Insert,
-            "SELECT * FROM (SELECT 1 a, 2 a, 3 a, 4 a, 5 a, 6 a, 7 a)"
-        );
+        using var transaction = await BeginAsync(cluster[1], _immediate, Insert, query);
 
         Done(await transaction.CommitAsync(_limit, default));
     }

@@ -18,9 +18,10 @@ internal static class RandomColumnNames
         WHERE name <> ?1 AND instr(sql, ?2)
         """;
 
-    /// <summary>Whether a result has the last regular name, so that further ones may be random.</summary>
-    public static bool MayBeAmong(IEnumerable<string> columns) =>
-        columns.Any(column => column is [.., ':', (char)('0' + RegularNumberMax)]);
+    /// <summary>
+    /// Whether a result may have such names. The regular ones need not be there: a query can select one table of a join in parentheses.
+    /// </summary>
+    public static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
 
     /// <summary>Renames such columns in a table that has just been created.</summary>
     /// <param name="sql">The statement that has created it.</param>
@@ -44,7 +45,7 @@ internal static class RandomColumnNames
     /// <summary>Renames such columns in a result that all replicas store for an idempotency key.</summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static StatementResult Replace(Connection connection, StatementResult result, WriteCommand write) =>
-        result.Rows is { } rows && rows.Columns.Any(column => column.Contains(':'))
+        result.Rows is { } rows && MayBeAmong(rows.Columns)
             ? result with
             {
                 Rows = rows with { Columns = Renumber(connection, rows.Columns, "", write.Statements.Select(s => s.Sql)) },
@@ -59,13 +60,18 @@ internal static class RandomColumnNames
 
         // A name that a client has chosen, such as "port:80", is in its statements or in the definition of its source.
         bool IsRandom(string column) =>
-            column.LastIndexOf(':') is >= 0 and var colon
-            && uint.TryParse(column.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-            && number > RegularNumberMax
-            && names.Contains(WithNumber(column, RegularNumberMax))
-            && !statements.Any(sql => sql.Contains(column[colon..], StringComparison.Ordinal))
-            && connection.ReadTexts(FindInOtherDefinitions, table, column[colon..]).Count == 0;
+            FindHighNumber(column) is { } suffix
+            && !statements.Any(sql => sql.Contains(suffix, StringComparison.Ordinal))
+            && connection.ReadTexts(FindInOtherDefinitions, table, suffix).Count == 0;
     }
+
+    /// <summary>The end of a name, such as <c>:80</c>, if that is a number beyond the regular ones; otherwise null.</summary>
+    private static string? FindHighNumber(string column) =>
+        column.LastIndexOf(':') is >= 0 and var colon
+        && uint.TryParse(column.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+        && number > RegularNumberMax
+            ? column[colon..]
+            : null;
 
     private static string WithNumber(string column, int number) =>
         string.Create(CultureInfo.InvariantCulture, $"{column.AsSpan(0, column.LastIndexOf(':'))}:{number}");

@@ -71,6 +71,17 @@ public sealed class ConnectionStateTests : IDisposable
     }
 
     [Fact]
+    public void Random_name_from_a_nested_join_is_replaced_although_its_siblings_are_not_selected()
+    {
+        _database.Do(
+            "CREATE TABLE t AS SELECT 1 AS id",
+            "CREATE TABLE report AS SELECT f.id FROM t LEFT JOIN (t a, t b, t c, t d, t e, t f) ON 1"
+        );
+
+        ColumnsOf("report").Should().Be("id:5");
+    }
+
+    [Fact]
     public void Stored_result_has_no_random_column_names()
     {
         _database.Do("CREATE TABLE a AS SELECT 1 AS id");
