@@ -63,7 +63,7 @@ internal sealed record ForwardedWrite(
     public override int Protocol => Command.Borrowed is null ? ProtocolVersion.First : ProtocolVersion.RowHashes;
 
     /// <inheritdoc/>
-    public override bool IsBulky => WriteSize.Of(Command.Statements) + (Command.Borrowed?.Bytes ?? 0) > BulkyBytes;
+    public override bool IsBulky => WriteSize.Of(Command) > BulkyBytes;
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(ForwardedWrite), Term, Command.Id);

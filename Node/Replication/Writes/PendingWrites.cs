@@ -128,7 +128,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
                 return Task.FromResult<WriteResult>(new WriteResult.NotDone(Stopping()));
             }
 
-            var bytes = WriteSize.Of(write.Statements);
+            var bytes = WriteSize.Of(write);
             if (!_waiting.Allows(write, bytes))
             {
                 return Task.FromResult<WriteResult>(new WriteResult.NotDone(Overloaded()));
@@ -322,7 +322,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         var resendMs = (long)options.ResendInterval.TotalMilliseconds;
 
         // A large write takes longer to execute and replicate. While it is in transit, the transport drops its repetitions.
-        SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + ((pending.Command.Borrowed?.Bytes ?? pending.Bytes) / ResendBytes)));
+        SendAll(pending => now - pending.SentAtMs >= resendMs * (1 + (pending.Bytes / ResendBytes)));
 
         Expire(HasExpired, NoQuorum);
     }

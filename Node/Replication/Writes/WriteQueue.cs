@@ -134,7 +134,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
 
         // Every node limits its own clients' writes, so a full queue means that many nodes are at their limit.
-        var bytes = WriteSize.Of(write.Command.Statements);
+        var bytes = WriteSize.Of(write.Command);
         if (!_waiting.Allows(write.Command, bytes))
         {
             verdict = new(

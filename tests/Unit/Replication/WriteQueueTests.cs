@@ -143,6 +143,17 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
+    public void The_byte_limit_includes_the_statements_of_a_lent_turn()
+    {
+        var (queue, commit) = (Create(new() { PendingBytesMax = 10_000 }), Write(0));
+        BorrowedWork work = new([new(TestDatabase.Sql(new string(' ', 50_000)), Digest: 0)], SpentMs: 0, Master: null);
+
+        queue.Enqueue(commit with { Command = commit.Command with { Borrowed = work } }).Should().BeNull();
+
+        queue.Enqueue(Write(1)).Should().Match<Failure>(failure => failure != null && failure.Code == FailureCode.Overloaded);
+    }
+
+    [Fact]
     public void Cleared_writes_are_accepted_again()
     {
         var queue = Create(new());
