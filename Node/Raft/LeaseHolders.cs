@@ -100,9 +100,15 @@ internal sealed class LeaseHolders(TimeSpan earlierEndAt)
         /// <summary>Records by how much it has delayed a commit.</summary>
         public void Delayed(TimeSpan delay, TimeSpan now)
         {
-            _meanDelay += (delay - _meanDelay) / MeanCount;
             Lacks = null;
-            if (_meanDelay > _meanDelayMax && now >= RefusedUntil)
+            if (now < RefusedUntil)
+            {
+                // The rest of its last lease belongs to the slow period for which it is refused.
+                return;
+            }
+
+            _meanDelay += (delay - _meanDelay) / MeanCount;
+            if (_meanDelay > _meanDelayMax)
             {
                 (RefusedUntil, _meanDelay) = (now + _refusalTime, _meanDelayMax);
                 _refusalTime *= _refusalTime < _refusalTimeMax ? 2 : 1;

@@ -31,4 +31,29 @@ public sealed class LeaseHoldersTests
 
         delayedCount.Should().BeInRange(5, 20);
     }
+
+    [Fact]
+    public void Delays_after_a_refusal_do_not_cause_the_next_one()
+    {
+        Dictionary<NodeId, Progress> followers = new() { [new(1)] = new(LogIndex.Zero) };
+        var (now, index) = (TimeSpan.Zero, LogIndex.Zero);
+        while (_holders.TryGrant(new(1), lag: 0, now))
+        {
+            Commit(delayMs: 20);
+        }
+
+        Commit(delayMs: 20);
+        now += TimeSpan.FromSeconds(1);
+        _holders.TryGrant(new(1), lag: 0, now).Should().BeTrue();
+        Commit(delayMs: 0);
+
+        _holders.TryGrant(new(1), lag: 0, now).Should().BeTrue();
+
+        void Commit(int delayMs)
+        {
+            _ = _holders.Limit(index = index.Next, followers, now);
+            followers[new(1)].Accepted(index);
+            _ = _holders.Limit(index, followers, now += TimeSpan.FromMilliseconds(delayMs));
+        }
+    }
 }
