@@ -50,7 +50,7 @@ internal sealed class ShellCommands
             new(".use", "DB", "Switch to another database", 1, 1, UseAsync),
             new(".nodes", "", "The cluster's nodes; the current one has a star", 0, 0, ShowNodesAsync),
             new(".node", "ID", "Switch to another node", 1, 1, ChooseNodeAsync),
-            new(".consistency", "local|strong", "Consistency of reads: local data of the node, or linearizable", 0, 1, SetConsistencyAsync),
+            new(".consistency", "local|leased|strong", "Consistency of reads", 0, 1, SetConsistencyAsync),
             new(".read", "FILE", "Run the SQL and commands in a file until the first error", 1, 1, ReadFileAsync),
             new(".dump", "[FILE]", "Dump the database as SQL", 0, 1, DumpAsync),
             new(
@@ -243,7 +243,9 @@ internal sealed class ShellCommands
     }
 
     private Task SetConsistencyAsync(string[] arguments, CancellationToken cancellation) =>
-        Set(arguments, _session.IsStrong ? "strong" : "local", ["local", "strong"], chosen => _session.IsStrong = chosen == "strong");
+        Set(arguments, $"{_session.Consistency}".ToLowerInvariant(), ShellSession.ConsistencyNames, chosen =>
+            _session.Consistency = Enum.Parse<DistDbConsistency>(chosen, ignoreCase: true)
+        );
 
     private Task SetTimerAsync(string[] arguments, CancellationToken cancellation) =>
         Set(arguments, _session.HasTimer ? "on" : "off", ["on", "off"], chosen => _session.HasTimer = chosen == "on");

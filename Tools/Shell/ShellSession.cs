@@ -56,11 +56,14 @@ internal sealed class ShellSession : IAsyncDisposable
 
     public bool HasTimer { get; set; }
 
-    /// <summary>Whether reads outside of transactions are linearizable.</summary>
-    public bool IsStrong
+    /// <summary>The values of <see cref="Consistency"/> that users can choose.</summary>
+    public static string[] ConsistencyNames { get; } = ["local", "leased", "strong"];
+
+    /// <summary>The consistency of reads outside of transactions.</summary>
+    public DistDbConsistency Consistency
     {
-        get => _connection.Consistency == DistDbConsistency.Strong;
-        set => _connection.Consistency = value ? DistDbConsistency.Strong : DistDbConsistency.Local;
+        get => _connection.Consistency;
+        set => _connection.Consistency = value;
     }
 
     /// <summary>Whether a transaction is open, or is lost and not yet ended.</summary>

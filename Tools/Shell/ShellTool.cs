@@ -23,10 +23,10 @@ internal static class ShellTool
         };
         var consistency = new Option<string>("--consistency")
         {
-            Description = "Consistency of reads: local data of the node, or linearizable",
+            Description = "Consistency of reads: local data of the node, or linearizable with or without a lease",
             DefaultValueFactory = _ => "local",
         };
-        consistency.AcceptOnlyFromAmong("local", "strong");
+        consistency.AcceptOnlyFromAmong(ShellSession.ConsistencyNames);
         var connection = new ConnectionOptions();
         var command = new Command(
             "shell",
@@ -74,7 +74,7 @@ internal static class ShellTool
                     configuration.Output == Console.Out && !isInteractive
                         ? new StreamWriter(Console.OpenStandardOutput(), bufferSize: 65_536)
                         : configuration.Output;
-                var isStrong = parsed.GetValue(consistency) == "strong";
+                var level = Enum.Parse<DistDbConsistency>(parsed.GetValue(consistency)!, ignoreCase: true);
                 var mode =
                     settings.Json ? OutputMode.Json
                     : settings.Csv ? OutputMode.Csv
@@ -83,7 +83,6 @@ internal static class ShellTool
                 {
                     var timeout = settings.TimeoutOr(ShellSession.StatementTimeout);
                     var databases = new MatchingDatabases(cluster, names, timeout, ShellSession.RetryTime);
-                    var level = isStrong ? DistDbConsistency.Strong : DistDbConsistency.Local;
                     return await new ManyDatabasesShell(databases, level, mode, output, configuration.Error).RunAsync(
                         scripts,
                         cancellation
@@ -92,7 +91,7 @@ internal static class ShellTool
 
                 await using var session = new ShellSession(cluster, settings, output, configuration.Error, isInteractive)
                 {
-                    IsStrong = isStrong,
+                    Consistency = level,
                     Database = parsed.GetValue(database)!,
                     Mode = mode,
                 };

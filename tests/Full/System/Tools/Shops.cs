@@ -46,7 +46,7 @@ internal sealed class Shops(ProcessCluster cluster) : IDisposable
     public async Task<string> QueryAsync(string sql) =>
         string.Join(
             ' ',
-            (await ShellAsync(ExitCode.Success, "--databases", this["*"], "--consistency", "strong", "--csv", "-c", sql)).Split('\n')[1..]
+            (await ShellAsync(ExitCode.Success, "--databases", this["*"], "--consistency", "leased", "--csv", "-c", sql)).Split('\n')[1..]
         );
 
     private async Task<string> RunAsync(int exitCode, string[] arguments)
