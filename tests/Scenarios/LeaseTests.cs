@@ -61,7 +61,7 @@ public sealed class LeaseTests
     {
         await using var cluster = await StartAsync(holder: 2);
 
-        cluster.Machines[2].Clock.Slept += LeaseHolders.LeaseTime;
+        await cluster.Machines[2].Clock.SleepAsync(LeaseHolders.HoldTime);
 
         HasLease(cluster, 2).Should().BeFalse();
     }

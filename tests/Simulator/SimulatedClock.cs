@@ -10,6 +10,9 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
     /// <summary>A machine has usually run for a while, and nodes take the timestamp 0 for "long ago".</summary>
     private static readonly TimeSpan _uptime = TimeSpan.FromHours(1);
 
+    private TimeSpan _slept;
+    private TimeSpan? _asleepSince;
+
     /// <summary>How wrong the time of day is. It does not affect timestamps and timers.</summary>
     public TimeSpan Offset { get; set; }
 
@@ -22,18 +25,18 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
     /// <summary>How often something that waits for a frozen process looks again.</summary>
     public static TimeSpan ThawCheckInterval { get; } = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>How long the machine has slept. Only <see cref="Uptime"/> includes that.</summary>
-    public TimeSpan Slept { get; set; }
+    /// <summary>The clock for leases, which goes on while the machine sleeps.</summary>
+    public TimeSpan Uptime => _uptime + (loop.Now * rate);
 
-    /// <summary>The clock for leases.</summary>
-    public TimeSpan Uptime => _uptime + (loop.Now * rate) + Slept;
+    /// <summary>The virtual time for which the machine has slept.</summary>
+    private TimeSpan Slept => _slept + (loop.Now - _asleepSince ?? TimeSpan.Zero);
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
     public override long GetTimestamp()
     {
         Reading?.Invoke();
-        return (_uptime + (loop.Now * rate)).Ticks;
+        return (_uptime + ((loop.Now - Slept) * rate)).Ticks;
     }
 
     public override DateTimeOffset GetUtcNow() => _start + (loop.Now * rate) + Offset;
@@ -43,6 +46,14 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
         var timer = new VirtualTimer(loop, this, () => callback(state));
         timer.Change(dueTime, period);
         return timer;
+    }
+
+    /// <summary>Suspends the machine for a while. Its process is frozen, and its timestamps and timers stand still.</summary>
+    public async Task SleepAsync(TimeSpan duration)
+    {
+        (IsFrozen, _asleepSince) = (true, loop.Now);
+        await loop.DelayAsync(duration);
+        (IsFrozen, _slept, _asleepSince) = (false, Slept, null);
     }
 
     /// <summary>The virtual time after which this clock has advanced by a duration.</summary>
@@ -55,6 +66,7 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
 
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {
+            var slept = clock.Slept;
             _due?.Cancel();
             _due = _isDisposed || dueTime == Timeout.InfiniteTimeSpan ? null : loop.Schedule(clock.ToVirtual(dueTime), Fire);
             return !_isDisposed;
@@ -64,6 +76,12 @@ internal sealed class SimulatedClock(EventLoop loop, double rate = 1) : TimeProv
                 if (clock.IsFrozen)
                 {
                     _due = loop.Schedule(ThawCheckInterval, Fire);
+                    return;
+                }
+
+                if (clock.Slept > slept)
+                {
+                    (_due, slept) = (loop.Schedule(clock.Slept - slept, Fire), clock.Slept);
                     return;
                 }
 

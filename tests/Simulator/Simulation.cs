@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator.Workloads;
@@ -123,6 +124,7 @@ internal sealed class Simulation
             await RecoverAsync();
         }
 
+        await (_cluster.Voters.Count > 2 && Random.Next(2) == 0 ? LoseHolderAsync() : Task.CompletedTask);
         Announce("The clients stop.");
         stop.Cancel();
         await _cluster.RushAsync(percent: 100);
@@ -603,28 +605,44 @@ internal sealed class Simulation
         await CauseFaultsAsync();
     }
 
-    /// <summary>A node is removed during faults. The operator repeats the request until it has succeeded.</summary>
-    private async Task LeaveAsync()
+    /// <summary>A node that has just got a lease falls asleep or is removed, and the others write at once.</summary>
+    private async Task LoseHolderAsync()
     {
-        if (_cluster.Voters.Count < 3)
-        {
-            await JoinAsync();
-            return;
-        }
+        Announce("A round with a lost holder of a lease begins.");
+        var holder = Random.Pick(_cluster.Voters);
+        await _cluster.QueryAsync(holder.Process!, RandomCluster.Databases[0], FileDamage.Look, ReadConsistency.Leased);
+        await (
+            Random.Next(2) == 0
+                ? Task.WhenAll(holder.Clock.SleepAsync(TimeSpan.FromSeconds(Random.Pick(0.2, 1))), WriteElsewhereAsync())
+                : RemoveAsync(holder, meanwhile: WriteElsewhereAsync)
+        );
+        await RecoverAsync();
 
-        var machine = _nemesis.DrawVictim();
+        async Task WriteElsewhereAsync()
+        {
+            await _cluster.PauseAsync(0.02);
+            await WithinAsync(WriteAllAsync(machine => machine != holder), "the others have written each database", _recoveryMax);
+        }
+    }
+
+    /// <summary>A node is removed during faults.</summary>
+    private Task LeaveAsync() => _cluster.Voters.Count < 3 ? JoinAsync() : RemoveAsync(_nemesis.DrawVictim(), () => CauseFaultsAsync());
+
+    /// <summary>The operator repeats the request until it has succeeded.</summary>
+    private async Task RemoveAsync(SimulatedMachine machine, Func<Task> meanwhile)
+    {
         Announce($"Node {machine.Id} is removed.");
         _cluster.Count("removal");
         _cluster.LoseOutbox(machine);
         _cluster.MayStop.Add(machine.Id);
-        var removal = _cluster.FailFastAsync(RemoveAsync());
-        await CauseFaultsAsync();
+        var removal = _cluster.FailFastAsync(RepeatAsync());
+        await meanwhile();
         await _nemesis.HealAsync(_cluster.Members);
         await WithinAsync(removal, $"node {machine.Id} is removed", _recoveryMax);
         _cluster.Remove(machine);
         await machine.StopAsync(drains: false);
 
-        async Task RemoveAsync()
+        async Task RepeatAsync()
         {
             while (
                 !_cluster.Running.Any(node =>
@@ -633,13 +651,13 @@ internal sealed class Simulation
             )
             {
                 var process = await _cluster.DrawProcessAsync();
-                var result = await process.RequestAsync(async node => Tuple.Create(await RemoveAsync(node)));
+                var result = await process.RequestAsync(async node => Tuple.Create(await RequestAsync(node)));
                 FailureCode[] expected = [FailureCode.Conflict, FailureCode.NoSuchNode];
                 _cluster.Judge(process, $"remove node {machine.Id}", result?.Item1, expected);
                 await _cluster.PauseAsync(1);
             }
 
-            async Task<Failure?> RemoveAsync(Node.Replication.ClusterNode node)
+            async Task<Failure?> RequestAsync(Node.Replication.ClusterNode node)
             {
                 // The master must hand over its role first.
                 var successor = _cluster.Voters.First(voter => voter != machine).Id;

@@ -42,6 +42,26 @@ public sealed class ReadTests
         node.Reads.Should().Equal(new ReadState(7, new(1)));
     }
 
+    // ADR 52: the leader still has the lost log's match index, and would commit entries that the new log lacks.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_node_that_has_lost_its_log_neither_requests_nor_gets_a_lease(bool hasLog)
+    {
+        var follower = new TestNode(isVotingSuspended: !hasLog);
+        follower.Receive(Append(A, 1, 0, 0, []));
+        follower.Raft.RequestRead(7, wantsLease: true);
+        follower.Drain().OfType<ReadIndexRequest>().Single().WantsLease.Should().Be(hasLog);
+
+        var leader = new TestNode { Raft = { Now = TimeSpan.Zero } };
+        leader.BecomeLeader();
+        leader.Raft.Now = LeaseHolders.HoldTime;
+        leader.Receive(Accepted(B, 1, 1));
+        leader.Receive(Accepted(A, 1, 1, mayVote: hasLog));
+        var round = Round(leader.Receive(new ReadIndexRequest(A, Me, new(1), 7, WantsLease: true)));
+        leader.Receive(Accepted(B, 1, 1, round)).OfType<ReadIndexResponse>().Single().IsLease.Should().Be(hasLog);
+    }
+
     // Thesis §6.4: heartbeats sent before the read do not confirm it.
     [Fact]
     public void Earlier_heartbeat_rounds_do_not_confirm_reads()
