@@ -274,7 +274,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Repair.Start(clusterHealth);
 
             // Reads
-            Staleness = new(Position, Raft.ReadIndexAsync, time);
+            Staleness = new(Position, Raft.ReadIndexAsync, () => runtime.Uptime);
             Barrier = new(
                 Scheduler,
                 Position,

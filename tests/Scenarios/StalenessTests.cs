@@ -24,6 +24,18 @@ public sealed class StalenessTests
     }
 
     [Scenario]
+    public async Task Data_grows_older_while_the_machine_sleeps()
+    {
+        await using var cluster = await StartAsync();
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+        cluster.Network.CutOff(2);
+
+        await cluster.Machines[2].Clock.SleepAsync(TimeSpan.FromSeconds(2));
+
+        (await ReadAsync(cluster, 2)).Should().BeOfType<QueryResult.NotDone>();
+    }
+
+    [Scenario]
     public async Task Heartbeats_that_arrive_late_do_not_make_old_data_recent()
     {
         await using var cluster = await StartAsync();

@@ -8,7 +8,8 @@ namespace DistDb.Node.Replication.Reads;
 /// for a minute, or come from a leader that does not know of its successor. Thread safe.
 /// </summary>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
-internal sealed class StalenessTracker(ReplicaPosition position, Func<CancellationToken, Task<LogIndex>> readIndex, TimeProvider time)
+/// <param name="uptime">Reads a clock that goes on while the machine sleeps.</param>
+internal sealed class StalenessTracker(ReplicaPosition position, Func<CancellationToken, Task<LogIndex>> readIndex, Func<TimeSpan> uptime)
 {
     private const int ConfirmationsMax = 1000;
     private static readonly TimeSpan _resolution = TimeSpan.FromMilliseconds(10);
@@ -16,9 +17,9 @@ internal sealed class StalenessTracker(ReplicaPosition position, Func<Cancellati
     private readonly Lock _lock = new();
 
     // The confirmed indexes that were not applied yet, the oldest first.
-    private readonly Queue<(LogIndex Index, long AskedAt)> _confirmations = new();
-    private long _lastAskedAt;
-    private long? _currentAt;
+    private readonly Queue<(LogIndex Index, TimeSpan AskedAt)> _confirmations = new();
+    private TimeSpan _lastAskedAt;
+    private TimeSpan? _currentAt;
 
     /// <summary>
     /// Returns the index for a strong read, and takes note of it. Some of many are ignored, which makes the staleness slightly higher.
@@ -26,12 +27,12 @@ internal sealed class StalenessTracker(ReplicaPosition position, Func<Cancellati
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken)
     {
-        var askedAt = time.GetTimestamp();
+        var askedAt = uptime();
         var index = await readIndex(cancellationToken);
         lock (_lock)
         {
             RemoveApplied();
-            var isDue = _confirmations.Count < ConfirmationsMax && time.GetElapsedTime(_lastAskedAt, askedAt) >= _resolution;
+            var isDue = _confirmations.Count < ConfirmationsMax && askedAt - _lastAskedAt >= _resolution;
             if (isDue || _confirmations.Count == 0)
             {
                 _confirmations.Enqueue((index, askedAt));
@@ -48,7 +49,7 @@ internal sealed class StalenessTracker(ReplicaPosition position, Func<Cancellati
         lock (_lock)
         {
             RemoveApplied();
-            return _currentAt is { } at ? time.GetElapsedTime(at) : null;
+            return uptime() - _currentAt;
         }
     }
 
@@ -56,7 +57,7 @@ internal sealed class StalenessTracker(ReplicaPosition position, Func<Cancellati
     {
         while (_confirmations.TryPeek(out var oldest) && oldest.Index <= position.Applied)
         {
-            _currentAt = Math.Max(oldest.AskedAt, _currentAt ?? long.MinValue);
+            _currentAt = _currentAt > oldest.AskedAt ? _currentAt : oldest.AskedAt;
             _confirmations.Dequeue();
         }
     }

@@ -15,7 +15,7 @@ public sealed class StalenessTrackerTests
 
     public StalenessTrackerTests()
     {
-        _tracker = new(_applied, _ => _answer.Task, _time);
+        _tracker = new(_applied, _ => _answer.Task, () => _time.GetUtcNow() - _time.Start);
     }
 
     [Fact]
