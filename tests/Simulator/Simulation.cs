@@ -124,7 +124,7 @@ internal sealed class Simulation
             await RecoverAsync();
         }
 
-        await (_cluster.Voters.Count > 2 && Random.Next(2) == 0 ? LoseHolderAsync() : Task.CompletedTask);
+        await (_cluster.Voters.Count > 2 && Random.Next(3) > 0 ? LoseHolderAsync() : Task.CompletedTask);
         Announce("The clients stop.");
         stop.Cancel();
         await _cluster.RushAsync(percent: 100);
@@ -605,12 +605,16 @@ internal sealed class Simulation
         await CauseFaultsAsync();
     }
 
-    /// <summary>A node that has just got a lease falls asleep or is removed, and the others write at once.</summary>
+    /// <summary>A follower that has just got a lease falls asleep or is removed, and the others write at once.</summary>
     private async Task LoseHolderAsync()
     {
         Announce("A round with a lost holder of a lease begins.");
-        var holder = Random.Pick(_cluster.Voters);
-        await _cluster.QueryAsync(holder.Process!, RandomCluster.Databases[0], FileDamage.Look, ReadConsistency.Leased);
+        var holder = Random.Pick([.. _cluster.Voters.Where(voter => voter != Leader && voter.Node?.Topology.Master.Value != voter.Id)]);
+        for (var count = 0; count < 5 && holder.Node?.Replica.Raft.Lease is { } lease && lease.FindIndex() is null; count++)
+        {
+            await _cluster.QueryAsync(holder.Process!, RandomCluster.Databases[0], FileDamage.Look, ReadConsistency.Leased);
+        }
+
         await (
             Random.Next(2) == 0
                 ? Task.WhenAll(holder.Clock.SleepAsync(TimeSpan.FromSeconds(Random.Pick(0.2, 1))), WriteElsewhereAsync())
@@ -620,8 +624,14 @@ internal sealed class Simulation
 
         async Task WriteElsewhereAsync()
         {
-            await _cluster.PauseAsync(0.02);
-            await WithinAsync(WriteAllAsync(machine => machine != holder), "the others have written each database", _recoveryMax);
+            List<Task> writes = [];
+            while (writes.Count < 5)
+            {
+                writes.Add(WriteAllAsync(machine => machine != holder, except: RandomCluster.Databases.Skip(1)));
+                await _cluster.Loop.DelayAsync(LeaseHolders.LeaseTime / 3);
+            }
+
+            await WithinAsync(Task.WhenAll(writes), "the others have written", _recoveryMax);
         }
     }
 

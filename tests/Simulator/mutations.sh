@@ -64,7 +64,8 @@ mutate lease-not-held Raft/LeaseHolders.cs 'limit = LogIndex.Min(limit, match);'
 mutate lease-ignores-drift Raft/LeaseHolders.cs 'FromMilliseconds(64)' 'FromMilliseconds(50)'
 mutate lease-ignores-confirmed $lease 'Interlocked.Read(ref _confirmed)' '0'
 mutate lease-of-earlier-term Raft/LeaseHolders.cs 'now < earlierEndAt' 'false'
-mutate lease-of-removed-node Raft/LeaseHolders.cs 'MatchIndex ?? LogIndex.Zero' 'MatchIndex ?? reached'
+mutate lease-of-removed-node Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
+  'now < holder.HeldUntil && progress.GetValueOrDefault(id) is { RemovedAt: null }'
 mutate lease-pauses-in-sleep $lease 'runtime.Uptime < grant' 'runtime.Time.GetElapsedTime(0) < grant'
 mutate lease-before-upgrade $lease '_isAllowed && ' ''
 
