@@ -4,11 +4,12 @@ import { formatBytes, formatInteger } from '../format'
 import { CodeBlock } from './CodeBlock'
 import { CopyButton } from './CopyButton'
 import { JsonTree } from './JsonTree'
-import { bytesIn, isBlob, textOf, type ResultColumn } from './sqlValues'
+import { bytesIn, dimensionsOf, isBlob, numbersOf, textOf, type ResultColumn } from './sqlValues'
 
 /** Shows a complete value, with JSON as a tree. */
 export function ValueDialog({ column, value, onClose }: { column: ResultColumn; value: SqlValue; onClose: () => void }) {
-  const text = textOf(value, column.type)
+  const dimensions = dimensionsOf(value, column.type)
+  const text = dimensions !== null && isBlob(value) ? `[${numbersOf(value.base64, dimensions).join(', ')}]` : textOf(value, column.type)
   const json = jsonOf(value)
   return (
     <Modal
@@ -21,7 +22,7 @@ export function ValueDialog({ column, value, onClose }: { column: ResultColumn; 
       <Stack gap="sm">
         <Group justify="space-between">
           <Text size="sm" c="dimmed">
-            {describe(value)}
+            {dimensions === null ? describe(value) : `Vector of length ${formatInteger(dimensions)}`}
           </Text>
           {value !== null && <CopyButton text={text} />}
         </Group>

@@ -55,12 +55,32 @@ export function textOf(value: SqlValue, type: string | null): string {
   return typeof value === 'number' && Number.isSafeInteger(value) && affinityOf(type) === 'real' ? `${value}.0` : String(value)
 }
 
+/** The number of dimensions if a value is a vector: a blob of 32-bit floats in a column of such a type. Otherwise null. */
+export function dimensionsOf(value: SqlValue, type: string | null): number | null {
+  return isBlob(value) && /^(F32_BLOB|FLOAT32)\b/i.test(type ?? '') && bytesIn(value.base64) % 4 === 0 ? bytesIn(value.base64) / 4 : null
+}
+
+/** The first numbers of a vector, each with the fewest digits that give the same float again. */
+export function numbersOf(base64: string, count: number): number[] {
+  const bytes = new DataView(Uint8Array.from(atob(base64.slice(0, Math.ceil((4 * count) / 3) * 4)), char => char.charCodeAt(0)).buffer)
+  return Array.from({ length: count }, (_, i) => {
+    const exact = bytes.getFloat32(4 * i, true)
+    return [6, 7, 8, 9].map(digits => Number(exact.toPrecision(digits))).find(short => Math.fround(short) === exact) ?? exact
+  })
+}
+
 const shownChars = 300
+const shownNumbers = 8
 const shownBytes = 16
 
 /** The text of a value in a grid cell: a single line, truncated if it is long. */
 export function cellTextOf(value: SqlValue, type: string | null): string {
   if (value !== null && isBlob(value)) {
+    const dimensions = dimensionsOf(value, type)
+    if (dimensions !== null) {
+      return `[${numbersOf(value.base64, Math.min(dimensions, shownNumbers)).join(', ')}${dimensions > shownNumbers ? ', …' : ''}]`
+    }
+
     const hex = hexOf(value.base64.slice(0, Math.ceil(shownBytes / 3) * 4)).slice(0, 2 * shownBytes)
     const bytes = bytesIn(value.base64)
     return `x'${hex}${bytes > shownBytes ? '…' : ''}'`

@@ -51,6 +51,16 @@ test('explains the query plan next to the result, and warns about a full table s
   await expect(plan).not.toContainText('whole table')
 })
 
+test('shows a vector as numbers', async ({ page, cluster }) => {
+  await cluster.exec('CREATE TABLE points (v F32_BLOB(10))')
+  await cluster.exec("INSERT INTO points VALUES (vector('[0.1, -2, 16777216, 4, 5, 6, 7, 8, 9, 1e-7]')), (x'010203')")
+  await run(page, cluster.url(0), 'SELECT v FROM points')
+  const cells = page.locator('.grid-cell[data-column="0"]')
+  await expect(cells).toContainText(['[0.1, -2, 16777216, 4, 5, 6, 7, 8, …]', "x'010203'"])
+  await cells.first().dblclick()
+  await expect(page.getByRole('dialog')).toContainText('[0.1, -2, 16777216, 4, 5, 6, 7, 8, 9, 1e-7]')
+})
+
 test('shows JSON as a tree', async ({ page, cluster }) => {
   await run(page, cluster.url(0), 'SELECT details FROM sales')
   await page.locator('[data-row="6"][data-column="0"]').dblclick()
