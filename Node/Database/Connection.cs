@@ -6,6 +6,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Vectors;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
@@ -106,6 +107,7 @@ internal sealed unsafe class Connection : IDisposable
             }
 
             SchemaTable.Register(library, _handle);
+            VectorFunctions.Register(library, _handle);
             SoundexFunction.Register(library, _handle);
             MathFunctions.Register(Sqlite, _handle);
             GeopolyFunctions.Register(library, _handle);

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
 using DistDb.Node.Recovery;
 using DistDb.Node.Replication;
@@ -46,6 +47,30 @@ public sealed class ProtocolVersionTests
         await cluster.CheckAsync();
         SentBatches(cluster)[^1].Protocol.Should().Be(ProtocolVersion.Current);
         cluster.Messages.Should().ContainMatch("The upgrade is complete*");
+    }
+
+    [Scenario]
+    public async Task File_with_a_vector_index_is_imported_only_after_the_change()
+    {
+        _postponing.Add(2);
+        await using var cluster = await ScenarioCluster.StartAsync(OptionsOf);
+        var path = Path.Combine(cluster.Folder, "vectors.db");
+        using (var file = PlainSqlite.Open(path))
+        {
+            PlainSqlite.Run(file, "CREATE TABLE t(v F32_BLOB(2)); CREATE INDEX i ON t(libsql_vector_idx(v))");
+        }
+
+        ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
+        (await LoadAsync()).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("only after the upgrade");
+
+        _postponing.Clear();
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        await UntilCurrentAsync(cluster);
+        Done(await LoadAsync());
+
+        Task<WriteResult> LoadAsync() =>
+            cluster[0].Loader.LoadAsync(path, "vectors", replaces: false, foreignKeys: true, Caller.Node, asOf: null, default);
     }
 
     [Scenario]

@@ -1,11 +1,11 @@
 # Sourced by other scripts: finds free ports.
 
-# Prints the first of three consecutive free ports in the scripts' range (docs/testing.md).
-free_port() {
+# Prints the first of some consecutive free ports in the scripts' range (docs/testing.md).
+free_port() { # count, by default 3
   local port i
   while true; do
     port=$((11000 + RANDOM % 3990))
-    for i in 0 1 2; do
+    for ((i = 0; i < ${1:-3}; i++)); do
       ! (exec 3<>"/dev/tcp/127.0.0.1/$((port + i))") 2>/dev/null || continue 2
     done
     echo "$port"

@@ -57,7 +57,7 @@ internal sealed class ImportedFile
     private readonly string _path;
     private readonly SqliteExtensions _extensions;
     private readonly List<string> _warnings;
-    private readonly BackupDescription? _backup;
+    private BackupDescription? _backup;
 
     private ImportedFile(string path, SqliteExtensions extensions, List<string> warnings) =>
         (_path, _extensions, _warnings, _backup) = (path, extensions, warnings, BackupFile.Describe(path));
@@ -86,15 +86,18 @@ internal sealed class ImportedFile
     private Failure? Check(bool foreignKeys, CancellationToken cancellationToken)
     {
         var rewritten = _path + ".rewritten";
-        using var budget = new FileBudget(_path, isLimited: _backup is not null, cancellationToken);
         try
         {
+            // A backup in which libSQL has created an index is no longer ours. It needs all steps, which complete and fill that index.
+            var vectorIndexes = FindForeignVectorIndexes();
+            _backup = vectorIndexes.Count == 0 ? _backup : null;
+            using var budget = new FileBudget(_path, isLimited: _backup is not null, cancellationToken);
             using (var connection = Open())
             {
                 PlainSqlite.Run(connection, "PRAGMA cell_size_check = ON");
 
                 // Another version of SQLite may have computed index entries differently. Recompute checks the constraints.
-                if (RefusalOfDamage(connection, checksIndexEntries: false, budget) is { } damage)
+                if (RefusalOfDamage(connection, checksIndexEntries: false, budget, emptyIndexes: vectorIndexes) is { } damage)
                 {
                     return damage;
                 }
@@ -111,6 +114,7 @@ internal sealed class ImportedFile
 
                 // The file may be a copy of a node's file, or a backup.
                 DatabaseFile.DropInternals(connection);
+                VectorImport.DropGraphs(connection, vectorIndexes);
 
                 if (
                     (RefusalOfSystemTables(connection) ?? RefusalOfSchema(connection, cancellationToken) ?? RefusalOfRowids(connection)) is
@@ -131,7 +135,7 @@ internal sealed class ImportedFile
             using (var connection = Open())
             {
                 // An index that could not be recomputed has its old entries.
-                if (violations.Count == 0 && RefusalOfDamage(connection, checksIndexEntries: true, budget) is { } damage)
+                if (violations.Count == 0 && RefusalOfDamage(connection, checksIndexEntries: true, budget, emptyIndexes: []) is { } damage)
                 {
                     return damage;
                 }
@@ -192,6 +196,10 @@ internal sealed class ImportedFile
         catch (SqliteException e)
         {
             return Refuse(FailureCode.BadRequest, $"SQLite cannot read the file: {e.Message.TrimEnd('.')}.");
+        }
+        catch (FormatException e)
+        {
+            return Refuse(FailureCode.BadRequest, e.Message);
         }
         finally
         {
@@ -257,8 +265,18 @@ internal sealed class ImportedFile
         }
     }
 
-    private Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries, FileBudget budget) =>
-        IntegrityReport.Of(connection, checksIndexEntries, budget) switch
+    private List<string> FindForeignVectorIndexes()
+    {
+        using var connection = Open();
+        PlainSqlite.Run(connection, "PRAGMA cell_size_check = ON");
+        return VectorImport.FindForeignIndexes(connection);
+    }
+
+    private Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries, FileBudget budget, List<string> emptyIndexes)
+    {
+        var report = IntegrityReport.Of(connection, checksIndexEntries, budget);
+        report.Damage.RemoveAll(problem => VectorImport.IsExpected(problem, emptyIndexes));
+        return report switch
         {
             { Damage: [_, ..] damage } => Refuse(
                 FailureCode.BadRequest,
@@ -271,6 +289,7 @@ internal sealed class ImportedFile
             ),
             _ => null,
         };
+    }
 
     private static bool IsNullValue(string problem) => problem.StartsWith("NULL value in ", StringComparison.Ordinal);
 

@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Vectors;
 using DistDb.Node.Disk;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
@@ -45,6 +46,7 @@ internal static class PlainSqlite
             var handle = connection.Handle!.DangerousGetHandle();
             extensions?.AddTo(SqliteLibrary.Bundled.Api, handle);
             Configure(connection, SqliteConfig.LoadExtension, 0);
+            VectorFunctions.Register(SqliteLibrary.Bundled, handle);
             SoundexFunction.Register(SqliteLibrary.Bundled, handle);
             MathFunctions.Register(SqliteLibrary.Bundled.Api, handle);
             GeopolyFunctions.Register(SqliteLibrary.Bundled, handle);

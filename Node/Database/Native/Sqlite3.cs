@@ -115,6 +115,8 @@ internal sealed unsafe class Sqlite3(nint library)
         (delegate* unmanaged<ExtensionEntry, int>)Export(library);
     public readonly delegate* unmanaged<nint, void> sqlite3_free = (delegate* unmanaged<nint, void>)Export(library);
     public readonly delegate* unmanaged<nint, nint> sqlite3_user_data = (delegate* unmanaged<nint, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, int, void*> sqlite3_get_auxdata = (delegate* unmanaged<nint, int, void*>)Export(library);
+    public readonly delegate* unmanaged<nint, int, void*, nint, void> sqlite3_set_auxdata = (delegate* unmanaged<nint, int, void*, nint, void>)Export(library);
     public readonly delegate* unmanaged<nint, long> sqlite3_value_int64 = (delegate* unmanaged<nint, long>)Export(library);
     public readonly delegate* unmanaged[SuppressGCTransition]<nint, int> sqlite3_value_type =
         (delegate* unmanaged[SuppressGCTransition]<nint, int>)Export(library);
@@ -359,7 +361,7 @@ internal sealed unsafe class Sqlite3(nint library)
         public nint Rename;
     }
 
-    /// <summary>struct sqlite3_vtab, followed by the fields of <see cref="Statements.SchemaTable"/>.</summary>
+    /// <summary>struct sqlite3_vtab, followed by the fields of <see cref="QueryTable"/>.</summary>
     [StructLayout(LayoutKind.Sequential)]
     public struct VirtualTable
     {
@@ -372,7 +374,7 @@ internal sealed unsafe class Sqlite3(nint library)
         public nint Library;
     }
 
-    /// <summary>struct sqlite3_vtab_cursor, followed by the fields of <see cref="Statements.SchemaTable"/>.</summary>
+    /// <summary>struct sqlite3_vtab_cursor, followed by the fields of <see cref="QueryTable"/>.</summary>
     [StructLayout(LayoutKind.Sequential)]
     public struct Cursor
     {
@@ -388,15 +390,33 @@ internal sealed unsafe class Sqlite3(nint library)
     public struct IndexInfo
     {
         public int ConstraintCount;
-        public nint Constraints;
+        public IndexConstraint* Constraints;
         public int OrderByCount;
         public nint OrderBy;
-        public nint ConstraintUsage;
+        public IndexConstraintUsage* ConstraintUsage;
         public int IndexNumber;
         public nint IndexText;
         public int MustFreeIndexText;
         public int IsOrdered;
         public double EstimatedCost;
         public long EstimatedRows;
+    }
+
+    /// <summary>struct sqlite3_index_constraint.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    public struct IndexConstraint
+    {
+        public int Column;
+        public byte Operator;
+        public byte IsUsable;
+        public int TermOffset;
+    }
+
+    /// <summary>struct sqlite3_index_constraint_usage.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    public struct IndexConstraintUsage
+    {
+        public int Argument;
+        public byte IsOmitted;
     }
 }

@@ -3,6 +3,7 @@ using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
+using DistDb.Node.Database.Vectors;
 
 namespace DistDb.Node.Database.Statements;
 
@@ -125,6 +126,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         }
         else
         {
+            sql = connection.Authorizer.Protocol >= ProtocolVersion.RowHashes ? VectorSearch.KeepAsOuterLoop(sql) : sql;
             sql = SchemaListing.Hide(sql, out replacements);
         }
 

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Vectors;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -766,6 +767,7 @@ internal sealed class DatabaseWriter : IDisposable
             _schema.ClearCaches();
             _connection.Authorizer.Protocol = _entry.Protocol;
             SchemaTable.Register(_connection.Library, _connection.Handle, _entry.Protocol);
+            VectorFunctions.Register(_connection.Library, _connection.Handle, _entry.Protocol);
         }
 
         _changeLog.Begin(_entry, _previousIndex, HasContent);

@@ -2,6 +2,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Vectors;
 using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Writes;
@@ -254,11 +255,7 @@ internal sealed class StatementExecutor(
 
         var hasChanged = schemaVersion != schema.ReadVersion(kind);
         failure = schema.CheckChange()
-            ?? (
-                hasChanged && prepared.Summary is { Operation: "CREATE TABLE", Table: { } created }
-                    ? CompleteTable(created, kind, statement.Sql)
-                    : null
-            )
+            ?? (hasChanged ? Complete(prepared.Summary, kind, statement.Sql) : null)
             ?? PortableSchema.Check(connection, statement.Sql, prepared.Summary.Table)
             ?? alterTable?.Finish(schema.Reload);
         if (connection.Limit.IsBounded && prepared.Summary is { Operation: "CREATE TABLE" or "ALTER TABLE", Table: { } table })
@@ -468,6 +465,17 @@ internal sealed class StatementExecutor(
         : pragma is { Name: "table_info" or "table_xinfo", Argument: { } table } && schema.VirtualTables.ReadsPageSize(table)
             ? ProtocolVersion.RefusalBeforeUpgrade("A write that describes a table of FTS3 or FTS4")
         : null;
+
+    /// <summary>Corrects the definition of a new object.</summary>
+    /// <returns>Why it is rejected, or null.</returns>
+    private Failure? Complete(StatementSummary summary, StatementKind kind, string sql) =>
+        summary switch
+        {
+            { Operation: "CREATE TABLE", Table: { } table } => CompleteTable(table, kind, sql),
+            { Operation: "CREATE INDEX", Table: { } index } when sql.Contains(VectorIndex.Function, StringComparison.OrdinalIgnoreCase) =>
+                VectorIndex.Complete(connection, index, kind == StatementKind.TemporarySchema, schema.Reload),
+            _ => null,
+        };
 
     /// <summary>Makes a new table the same on all replicas.</summary>
     /// <returns>Why it is rejected, or null.</returns>

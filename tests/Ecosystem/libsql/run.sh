@@ -20,7 +20,7 @@ PATH=$(dirname "$program"):$PATH
 data=$(mktemp -d)
 trap 'rm -rf "$data"' EXIT
 ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
-  sh -c "node clients.mjs && node failover.mjs && node vectors.mjs '$data' && node migrations.mjs '$data'"
+  sh -c "node clients.mjs && node failover.mjs && node sqlite-vec.mjs '$data' && node migrations.mjs '$data'"
 node restarts.mjs "$data"
 node routes.mjs
 node move.mjs "$data"

@@ -15,6 +15,7 @@ internal sealed class ReportWorkload(RandomCluster cluster) : Workload(cluster)
             "CREATE TABLE report_sizes AS SELECT value AS size FROM json_each('[1, 2]')",
             "CREATE TABLE report_items AS SELECT value AS item FROM json_each('[1, 2, 3, 4, 5, 6]')",
             "CREATE TABLE report_notes(id INTEGER PRIMARY KEY, parent REFERENCES report_notes ON DELETE CASCADE, note)",
+            "CREATE TABLE report_points(point F32_BLOB(2))",
             "ANALYZE report_sizes",
             "ANALYZE report_items",
             // A virtual table rules out shared commits and early answers, which most runs must still have.
@@ -32,6 +33,18 @@ internal sealed class ReportWorkload(RandomCluster cluster) : Workload(cluster)
         );
         await SendAsync(
             RandomCluster.Write(database, "DELETE FROM report", "INSERT INTO report SELECT size || item FROM report_sizes, report_items")
+        );
+
+        // A cluster that postpones its upgrade refuses this. Few different points make ties likely.
+        await SendAsync(
+            RandomCluster.Write(
+                database,
+                "CREATE INDEX IF NOT EXISTS report_near ON report_points(libsql_vector_idx(point))",
+                "INSERT INTO report_points SELECT vector(json_array(size, random() % 3)) FROM report_sizes",
+                "DELETE FROM report_points WHERE rowid IN (SELECT id FROM vector_top_k('report_near', '[1, 1]', 1))"
+            ),
+            FailureCode.Conflict,
+            FailureCode.NotMaster
         );
 
         // Each of these values must come from the entry, not from the connection or the machine.

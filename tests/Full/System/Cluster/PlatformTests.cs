@@ -128,6 +128,10 @@ public sealed class PlatformTests
             "julianday(2451545 + x, y || ' seconds', x || ' months', 'localtime')",
             "strftime('%J %f', x * 1e6, 'unixepoch', 'subsec')",
             "sum(x) OVER (ORDER BY n)",
+            .. "cos l2"
+                .Split(' ')
+                .Select(name => $"vector_distance_{name}(json_array(x, y, n, x * y, 1 / x, y, 7), json_array(y, x, y, 3, n, x, y))"),
+            "vector_extract(json_array(x, y * 1e-40, n / 64.0))",
             "geopoly_regular(x, y, 1e999, 4)",
             "geopoly_area(geopoly_xform(geopoly_regular(x, y, x, 3 + n % 9), x, y, y, x, y, x))",
         ];

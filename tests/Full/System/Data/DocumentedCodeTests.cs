@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Dapper;
 using DistDb.Data;
 using DistDb.Hosting;
@@ -54,6 +55,26 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
         await connection.ExecuteAsync("INSERT INTO users (username) VALUES (@name)", new { name = "ann" });
 
         (await _cluster[2].StrongQueryAsync("SELECT username FROM users")).Rows.Should().Be("""[["ann"]]""");
+    }
+
+    [Fact]
+    public async Task Example_for_vectors_works()
+    {
+        await using var connection = new DistDbConnection(Here("Servers=http://localhost:8080,http://localhost:8081;Database=main"));
+        await connection.ExecuteAsync("CREATE TABLE articles (id INTEGER PRIMARY KEY, title TEXT, embedding F32_BLOB(3))");
+        await connection.ExecuteAsync("CREATE INDEX articles_near ON articles (libsql_vector_idx(embedding))");
+
+        static byte[] Vector(params float[] numbers) => MemoryMarshal.AsBytes(numbers.AsSpan()).ToArray();
+        const string Insert = "INSERT INTO articles (title, embedding) VALUES (@title, @embedding)";
+        await connection.ExecuteAsync(Insert, new { title = "Cats", embedding = Vector(0.9f, 0.1f, 0) });
+        await connection.ExecuteAsync(Insert, new { title = "Taxes", embedding = Vector(0, 0.2f, 0.9f) });
+
+        var titles = await connection.QueryAsync<string>(
+            "SELECT title FROM vector_top_k('articles_near', @question, 10) AS near JOIN articles ON articles.rowid = near.id",
+            new { question = Vector(0.1f, 0.1f, 1) }
+        );
+
+        titles.Should().Equal("Taxes", "Cats");
     }
 
     [Fact]

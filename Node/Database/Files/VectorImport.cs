@@ -1,0 +1,47 @@
+using DistDb.Data.Core;
+using DistDb.Node.Database.Vectors;
+using Microsoft.Data.Sqlite;
+
+namespace DistDb.Node.Database.Files;
+
+/// <summary>
+/// Files with vector indexes. libSQL leaves such an index empty, which is damage for SQLite, and keeps a graph in other tables
+/// (findings/libsql-vector-index-is-empty.sh). Errors are those of <see cref="PlainSqlite"/>.
+/// </summary>
+internal static class VectorImport
+{
+    private const string GraphSettings = "libsql_vector_meta_shadow";
+
+    /// <summary>Whether a table or index of a file calls a function for vectors.</summary>
+    public static bool UsesVectors(string path)
+    {
+        using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
+        var definitions = PlainSqlite.Texts(connection, "SELECT sql FROM sqlite_master WHERE rootpage <> 0 AND sql LIKE '%vector%'");
+        return definitions.SelectMany(VectorIndex.FindCalls).Any(VectorFunctions.Contains);
+    }
+
+    /// <summary>The names of the vector indexes that another program has created. They must be filled, or counts will be 0.</summary>
+    /// <exception cref="FormatException">One has an unsupported form.</exception>
+    public static List<string> FindForeignIndexes(SqliteConnection connection)
+    {
+        const string List = "SELECT name, sql FROM sqlite_master WHERE type = 'index' AND typeof(name) = 'text' AND sql LIKE '%vector%'";
+        var indexes = PlainSqlite.Read(connection, List, row => (Name: row.GetString(0), Index: VectorIndex.Parse(row.GetString(1))));
+        return [.. indexes.Where(found => found.Index is { Dimensions: null }).Select(found => found.Name)];
+    }
+
+    /// <summary>Whether a line of the integrity check only says that one of these indexes is empty.</summary>
+    public static bool IsExpected(string problem, List<string> indexes) =>
+        indexes.Exists(index => problem == $"wrong # of entries in index {index}");
+
+    /// <summary>Drops libSQL's tables for these indexes. In a file of another origin, tables with such names belong to the user.</summary>
+    public static void DropGraphs(SqliteConnection connection, List<string> indexes)
+    {
+        if (indexes.Count > 0 && PlainSqlite.Texts(connection, $"SELECT name FROM sqlite_master WHERE name = '{GraphSettings}'") is [_, ..])
+        {
+            foreach (var table in indexes.Select(index => $"{index}_shadow").Append(GraphSettings))
+            {
+                PlainSqlite.Run(connection, $"DROP TABLE IF EXISTS {SqlName.Quote(table)}");
+            }
+        }
+    }
+}
