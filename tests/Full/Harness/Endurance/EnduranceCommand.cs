@@ -7,7 +7,7 @@ internal static class EnduranceCommand
 {
     public static int Run(string[] args)
     {
-        var minutes = new Argument<double>("minutes") { Description = "How long the load lasts", DefaultValueFactory = _ => 120 };
+        var minutes = new Argument<double>("minutes") { Description = "How long the load lasts", DefaultValueFactory = _ => 60 };
         var command = new RootCommand("Keeps a cluster under steady load, and checks that memory, handles and disk space stop growing")
         {
             minutes,

@@ -29,19 +29,22 @@ internal sealed class EnduranceRun
 
     private bool AreNodesRunning => _cluster.Nodes.All(node => node.IsRunning);
 
-    /// <param name="duration">How long the load lasts. In less than two hours, the disk may still be filling up to its limits.</param>
+    /// <param name="duration">How long the load lasts. In less than an hour, the disk may still be filling up to its limits.</param>
     /// <param name="print">Receives the progress, each failed step, and the tables of results.</param>
     /// <returns>The problems that were found.</returns>
     public static async Task<IReadOnlyCollection<string>> RunAsync(TimeSpan duration, Action<string> print)
     {
-        // The nodes run in the cluster's folder.
-        const string Settings = "--backup-to backups --backup-every 5m --backup-keep 3 --archive archive --archive-prune";
+        // The nodes run in the cluster's folder. With the default limits, their files would rightly grow for hours.
+        const string Settings =
+            "--backup-to backups --backup-every 5m --backup-keep 3 --archive archive --archive-prune "
+            + "--history 5000 --changes-bytes 1048576 --log-tail 10000 --clock-offset-file clock";
         await using var cluster = ProcessCluster.Create(2, _ => Settings.Split(' '), _ => Tenant.Environment);
         foreach (var node in cluster.Nodes)
         {
             node.Authenticate(GuardedCluster.Admin);
         }
 
+        await AdvanceClocksAsync(cluster, count: 0);
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
         var load = await EnduranceLoad.CreateAsync(cluster);
@@ -50,6 +53,7 @@ internal sealed class EnduranceRun
         {
             await Task.WhenAll([
                 run.WatchAsync(),
+                run.RepeatAsync("clock", pause: 180, (_, count) => AdvanceClocksAsync(cluster, count)),
                 .. load.Activities.Select(a => Task.Run(() => run.RepeatAsync(a.Name, a.Pause, a.Step))),
             ]);
             await run.CheckNodesAsync();
@@ -67,6 +71,14 @@ internal sealed class EnduranceRun
         }
 
         return run._findings;
+    }
+
+    /// <summary>Idempotency keys are kept for a day, and that is no setting. So a day passes in three steps.</summary>
+    private static async Task AdvanceClocksAsync(ProcessCluster cluster, long count)
+    {
+        var path = Path.Combine(cluster.Folder, "clock");
+        await File.WriteAllTextAsync(path + ".new", $"{count * 8 * TimeSpan.MillisecondsPerHour}");
+        File.Move(path + ".new", path, overwrite: true);
     }
 
     private static long SizeInMiB(string folder) =>
