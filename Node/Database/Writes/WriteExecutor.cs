@@ -141,11 +141,6 @@ internal sealed class WriteExecutor(
             return null;
         }
 
-        for (var i = 0; i < results.Length; i++)
-        {
-            results[i] = RandomColumnNames.Replace(connection, results[i], command);
-        }
-
         var bytes = ResultCodec.Encode(results).Span;
         if (bytes.Length > bytesMax)
         {
@@ -291,6 +286,12 @@ internal sealed class WriteExecutor(
                 if (failure is not null)
                 {
                     return command.IsTransaction ? failure with { StatementIndex = i } : failure;
+                }
+
+                if (command is { IdempotencyKey: not null, Interactive: null })
+                {
+                    // At once, because a later statement may drop the table whose definition shows that a name is not random.
+                    results[i] = RandomColumnNames.Replace(connection, results[i], command);
                 }
             }
 

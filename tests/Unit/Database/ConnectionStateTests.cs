@@ -92,6 +92,18 @@ public sealed class ConnectionStateTests : IDisposable
     }
 
     [Fact]
+    public void Stored_result_keeps_a_chosen_name_whose_table_is_dropped_afterwards()
+    {
+        _database.Do("CREATE TABLE t([port:80])");
+        var write = _database.Transaction(TestDatabase.Sql("SELECT * FROM t"), TestDatabase.Sql("DROP TABLE t")) with
+        {
+            IdempotencyKey = "k",
+        };
+
+        _database.Execute(write).Should().BeOfType<WriteOutcome.Succeeded>().Which.Results[0].Rows!.Columns.Should().Equal("port:80");
+    }
+
+    [Fact]
     public void Statistics_are_stored_in_the_order_of_their_tables()
     {
         _database.Do([.. "cadb".Select(name => $"CREATE TABLE {name} AS SELECT 1")]);
