@@ -11,10 +11,12 @@ namespace DistDb.Tools.Backup;
 /// <summary>Runs an SQL script, such as the output of <c>.dump</c>, in a new local SQLite file.</summary>
 internal static class SqlImport
 {
+    private const int Insert = 18;
     private const int Attach = 24;
     private const int Detach = 25;
     private const int Allow = 0;
     private const int Deny = 1;
+    private const int Ignore = 2;
 
     /// <summary>Runs the script.</summary>
     /// <param name="path">The file to create.</param>
@@ -49,11 +51,10 @@ internal static class SqlImport
                     throw new ToolException($"line {statement.Line}: \"{statement.Text}\" is a shell command, not SQL.", ExitCode.Failure);
                 }
 
-                // Deny ATTACH and DETACH, so that the script cannot access other files. Set before each statement because the provider
-                // releases the callback.
+                // Set before each statement, because the provider releases the callback.
                 _ = raw.sqlite3_set_authorizer(
                     connection.Handle,
-                    (object? _, int action, string? _, string? _, string? _, string? _) => action is Attach or Detach ? Deny : Allow,
+                    (object? _, int action, string? table, string? _, string? _, string? _) => Authorize(action, table),
                     null
                 );
                 Run(connection.Handle!, Encoding.Latin1.GetBytes(statement.Text));
@@ -69,6 +70,17 @@ internal static class SqlImport
             throw new ToolException("The file ends within a transaction and may be incomplete. Nothing was imported.", ExitCode.Failure);
         }
     }
+
+    private static int Authorize(int action, string? table) =>
+        action switch
+        {
+            // The script must not access other files.
+            Attach or Detach => Deny,
+
+            // The node has no use for these rows, and they can violate their key (findings/libsql-vacuum-duplicates-key.sh).
+            Insert when table == VectorImport.GraphSettings => Ignore,
+            _ => Allow,
+        };
 
     private static void Run(sqlite3 database, byte[] sql)
     {

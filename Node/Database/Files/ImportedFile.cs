@@ -269,7 +269,15 @@ internal sealed class ImportedFile
     {
         using var connection = Open();
         PlainSqlite.Run(connection, "PRAGMA cell_size_check = ON");
-        return VectorImport.FindForeignIndexes(connection);
+        try
+        {
+            return VectorImport.FindForeignIndexes(connection);
+        }
+        catch (FormatException) when (_backup is not null)
+        {
+            // No definition that an earlier release has accepted may make a backup unusable. An empty index is still found as damage.
+            return [];
+        }
     }
 
     private Failure? RefusalOfDamage(SqliteConnection connection, bool checksIndexEntries, FileBudget budget, List<string> emptyIndexes)

@@ -10,7 +10,8 @@ namespace DistDb.Node.Database.Files;
 /// </summary>
 internal static class VectorImport
 {
-    private const string GraphSettings = "libsql_vector_meta_shadow";
+    /// <summary>libSQL's table with a row for each vector index.</summary>
+    public const string GraphSettings = "libsql_vector_meta_shadow";
 
     /// <summary>Whether a table or index of a file calls a function for vectors.</summary>
     public static bool UsesVectors(string path)

@@ -171,7 +171,7 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
     }
 
     private string Describe(string problem, List<string> rows) =>
-        $"The table {SqlName.Quote(table.Name)} has invalid rows{ListRows(rows)}: {problem}.";
+        $"The table {SqlName.Quote(table.Name)} has invalid rows{ListRows(rows)}: {problem.TrimEnd('.')}.";
 
     private static string ListRows(List<string> rows)
     {

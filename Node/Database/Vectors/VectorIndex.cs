@@ -21,6 +21,8 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
 
     private const string DimensionsOption = "dimensions=";
 
+    private static readonly string[] _literals = ["NULL", "TRUE", "FALSE"];
+
     /// <summary>Reads an index's statement in <c>sqlite_master</c>; null if it is another kind of index.</summary>
     /// <exception cref="FormatException">It calls <see cref="Function"/> in an unsupported way.</exception>
     public static VectorIndex? Parse(string sql)
@@ -36,7 +38,7 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
         Require(
             tokens.TakeSymbol('(') && tokens.Take().Text.Equals(Function, StringComparison.OrdinalIgnoreCase) && tokens.TakeSymbol('(')
         );
-        Require(tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name);
+        Require(tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name && !_literals.Any(tokens.IsKeyword));
         var (column, isEuclidean, dimensions) = (tokens.Take().Text, false, (int?)null);
         while (tokens.TakeSymbol(','))
         {
@@ -58,7 +60,9 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
         }
 
         var optionsEnd = tokens.PreviousEnd;
-        Require(tokens.TakeSymbol(')') && tokens.TakeSymbol(')'));
+        Require(tokens.TakeSymbol(')'));
+        _ = tokens.TakeKeyword("ASC") || tokens.TakeKeyword("DESC");
+        Require(tokens.TakeSymbol(')'));
         return new(column, isEuclidean, dimensions, tokens.TakeKeyword("WHERE") ? tokens.TakeRest() : null, optionsEnd);
 
         static void Require(bool isValid)
@@ -81,14 +85,16 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
     public static IEnumerable<string> FindCalls(string sql)
     {
         // In a table, an expression has its own parentheses. Outside of those, "vector(3)" is a type or the parent of a foreign key.
+        // It is also a type after the AS of a CAST.
         var (tokens, isTable) = (new SqlTokens(sql), sql.StartsWith("CREATE TABLE", StringComparison.OrdinalIgnoreCase));
-        for (var (depth, previous) = (0, ""); !tokens.AtEnd; previous = tokens.Take().Text)
+        for (var (depth, previous, isType) = (0, "", false); !tokens.AtEnd; previous = tokens.Take().Text)
         {
-            if (tokens.Current is (SqlTokenKind.Symbol, "(") && ++depth > (isTable ? 2 : 1))
+            if (tokens.Current is (SqlTokenKind.Symbol, "(") && ++depth > (isTable ? 2 : 1) && !isType)
             {
                 yield return previous;
             }
 
+            isType = tokens.IsKeyword("AS") || (isType && tokens.Current.Kind != SqlTokenKind.Symbol);
             depth -= isTable && tokens.Current is (SqlTokenKind.Symbol, ")") ? 1 : 0;
         }
     }

@@ -129,7 +129,10 @@ internal static unsafe class VectorSearch
             throw new FormatException($"The number of rows must be an integer from 0. {Usage}");
         }
 
-        const string FindIndex = "SELECT rowid, tbl_name, sql FROM main.sqlite_master WHERE type = 'index' AND name = ?1 COLLATE NOCASE";
+        const string FindIndex = """
+            SELECT rowid, tbl_name, sql FROM main.sqlite_master WHERE type = 'index' AND ?1 COLLATE NOCASE IN (name, 'main.' || name)
+            ORDER BY length(name) DESC
+            """;
         if (Run(cursor, FindIndex, name) is var found and not Sqlite3.Ok)
         {
             return found;

@@ -472,8 +472,14 @@ internal sealed class StatementExecutor(
         summary switch
         {
             { Operation: "CREATE TABLE", Table: { } table } => CompleteTable(table, kind, sql),
-            { Operation: "CREATE INDEX", Table: { } index } when sql.Contains(VectorIndex.Function, StringComparison.OrdinalIgnoreCase) =>
-                VectorIndex.Complete(connection, index, kind == StatementKind.TemporarySchema, schema.Reload),
+            { Operation: "CREATE INDEX", Table: { } index }
+                when connection.Authorizer.Protocol >= ProtocolVersion.RowHashes
+                    && sql.Contains(VectorIndex.Function, StringComparison.OrdinalIgnoreCase) => VectorIndex.Complete(
+                connection,
+                index,
+                kind == StatementKind.TemporarySchema,
+                schema.Reload
+            ),
             _ => null,
         };
 

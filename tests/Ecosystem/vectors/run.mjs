@@ -54,7 +54,10 @@ async function withoutFault(items, store) {
 
 async function withKilledLeader(items, store) {
   const { leader } = await statusOf(0);
-  await Promise.all([withoutFault(items, store), sleep(30).then(() => kill(leader))]);
+
+  // An open transaction is lost with its leader, and Mastra leaves that error to its caller (docs/vectors.md).
+  const storeAgain = item => store(item).catch(error => (error.cause?.code === 'STREAM_LOST' ? store(item) : Promise.reject(error)));
+  await Promise.all([withoutFault(items, storeAgain), sleep(30).then(() => kill(leader))]);
   await start(leader);
 }
 
@@ -100,6 +103,7 @@ await createClient({ url: 'file:returned.db' }).execute('CREATE INDEX idx_docs_e
 assert.deepEqual(await search('file:returned.db'), expected);
 console.log('backup in other programs: passed');
 
+await createClient({ url: 'file:libsql.db' }).execute('VACUUM');
 writeFileSync('libsql.sql', await sqlite('libsql.db', '.dump'));
 writeFileSync('distdb.sql', await distdb('shell', '-c', '.dump'));
 for (const file of ['libsql.db', 'libsql.sql', 'distdb.sql', 'returned.db']) {

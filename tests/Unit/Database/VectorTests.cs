@@ -80,6 +80,7 @@ public sealed class VectorTests : IDisposable
     [InlineData("TABLE t(v F32_BLOB(2))", "CREATE INDEX i ON t(libsql_vector_idx(\"w\"))", "no such column: w")]
     [InlineData("TABLE t(v F32_BLOB(2))", "CREATE INDEX i ON t(v, libsql_vector_idx(v))", "*must have the form*")]
     [InlineData("TABLE t(v F32_BLOB(2))", "CREATE UNIQUE INDEX i ON t(libsql_vector_idx(v))", "*must have the form*")]
+    [InlineData("TABLE t([null] F32_BLOB(2))", "CREATE INDEX i ON t(libsql_vector_idx(null))", "*must have the form*")]
     public void Invalid_index_is_refused(string table, string index, string error)
     {
         var write = _database.Transaction([
@@ -95,11 +96,13 @@ public sealed class VectorTests : IDisposable
     [InlineData("(libsql_vector_idx(v))", "0", "")]
     [InlineData("( LIBSQL_VECTOR_IDX([V], 'METRIC=L2', 'max_neighbors=8' /* ) */))", "9", "3,5,1,6,2")]
     [InlineData("(libsql_vector_idx(v)) WHERE t.id < 3 OR id = 4 -- few", "9", "2,1")]
+    [InlineData("(libsql_vector_idx(v) ASC)", "1", "3")]
     public void Search_returns_the_nearest_rows_and_breaks_ties_by_rowid(string index, string k, string expected)
     {
         _database.Do(Table, Rows, $"CREATE INDEX i ON t {index}");
 
         List($"SELECT id FROM vector_top_k('i', '[1,0]', {k})").Should().Be(expected);
+        List($"SELECT id FROM vector_top_k('main.i', '[1,0]', {k})").Should().Be(expected);
     }
 
     [Theory]
@@ -241,8 +244,21 @@ public sealed class VectorTests : IDisposable
     [InlineData("CREATE TABLE vector(a vector(3) REFERENCES vector(a)); CREATE INDEX i ON vector(a)", false)]
     [InlineData("CREATE TABLE t(a CHECK (a > 0), b AS (vector(a)))", true)]
     [InlineData("CREATE TABLE t(a); CREATE INDEX i ON t(a) WHERE vector(a) > 0", true)]
+    [InlineData("CREATE TABLE t(a); CREATE INDEX i ON t(CAST(a AS long vector(3)))", false)]
     public void Only_calls_keep_a_file_from_older_nodes(string schema, bool usesVectors) =>
         VectorImport.UsesVectors(CreateFile(schema)).Should().Be(usesVectors);
+
+    [Fact]
+    public void Index_that_only_mentions_the_function_works_as_in_the_previous_release()
+    {
+        _database.Do(Table);
+        var write = _database.Command(TestDatabase.Sql("CREATE INDEX i ON t(CAST(v AS libsql_vector_idx(3)))"));
+
+        _database
+            .Execute(write, entry: _database.NextEntry() with { Protocol = ProtocolVersion.First })
+            .Should()
+            .BeOfType<WriteOutcome.Succeeded>();
+    }
 
     // libsql 0.5.29 writes such files (findings/libsql-vector-index-is-empty.sh).
     [Theory]
