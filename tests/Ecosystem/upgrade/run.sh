@@ -2,11 +2,12 @@
 # Upgrades a cluster under load from an earlier version to this one, node by node: postponed, back again, and completely. If this version
 # cannot work with the earlier one, it checks that they reject each other, and upgrades all nodes at once.
 # Usage: tests/run.sh upgrade [REVISION]
-#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
+#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit besides this version
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | tail -n 1)
+version=$(sed -n 's|.*<Version>\(.*\)</Version>|\1|p' Directory.Build.props)
+release=$(find tests/Fixtures -name 'release-*.commit' ! -name "release-$version.commit" | sort --version-sort | tail -n 1)
 revision=${1:-$(cat "$release")}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -1,4 +1,6 @@
 using System.Collections.Concurrent;
+using System.Data.Common;
+using System.Runtime.Loader;
 using Dapper;
 using DistDb.Data;
 using DistDb.Node.Commands;
@@ -8,11 +10,14 @@ namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
 /// Replaces the program of one node after the other under load: with a postponed upgrade, back to the old one, and with a complete upgrade.
-/// <c>tests/run.sh upgrade</c> provides the previous version.
+/// The cluster has tokens, backups and an archive, and clients of both versions. <c>tests/run.sh upgrade</c> provides the previous one.
 /// </summary>
 [Trait("Suite", "upgrade")]
 public sealed class RollingUpgradeTests(ITestOutputHelper output)
 {
+    /// <summary>The previous version cannot execute this.</summary>
+    private const string NewWrite = "UPDATE t SET r = vector('[1]') WHERE rowid = 1";
+
     private readonly ConcurrentQueue<string> _acknowledged = [];
     private volatile bool _isDone;
 
@@ -24,14 +29,37 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         var previous = Environment.GetEnvironmentVariable("PREVIOUS_DISTDB") ?? throw Prerequisites.Missing("tests/run.sh upgrade");
 
         // With a short log, restarted nodes also need snapshots from the other version.
-        await using var cluster = ProcessCluster.Create(2, _ => isLeaderFirst ? ["--log-tail", "100"] : []);
-        cluster.Nodes.ToList().ForEach(node => node.Executable = previous);
+        var settings =
+            $"--backup-to backups --backup-every 5s --archive archive --archive-every 1s{(isLeaderFirst ? " --log-tail 100" : "")}";
+        await using var cluster = ProcessCluster.Create(2, _ => settings.Split(' '), _ => Tenant.Environment);
+        foreach (var node in cluster.Nodes)
+        {
+            node.Executable = previous;
+            node.Authenticate(GuardedCluster.Admin);
+        }
+
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
         (await cluster.Master.ExecAsync("CREATE TABLE t (key, r DEFAULT (random()), at DEFAULT CURRENT_TIMESTAMP)"))
             .Status.Should()
             .Be(200);
-        var clients = cluster.Nodes.Select(node => Task.Run(() => UseAsync(cluster, node))).ToList();
+        var token = (await RunToolAsync(cluster, previous, "token create application --role write")).Trim();
+        await RunToolAsync(cluster, previous, "backup main --to before.db");
+        var oldProvider = new AssemblyLoadContext("previous").LoadFromAssemblyPath(
+            Path.Combine(Path.GetDirectoryName(previous)!, "DistDb.Data.dll")
+        );
+        var oldConnection = oldProvider.GetType(typeof(DistDbConnection).FullName!)!;
+        List<Task> clients = [];
+        foreach (var node in cluster.Nodes)
+        {
+            var text =
+                $"Servers={string.Join(',', cluster.Nodes.OrderBy(n => n != node).Select(n => n.Address))};Token={token};Consistency=";
+            clients.Add(Task.Run(() => UseAsync(new DistDbConnection(text + "Leased"), $"new-{node.Id}")));
+            clients.Add(
+                Task.Run(() => UseAsync((DbConnection)Activator.CreateInstance(oldConnection, text + "Strong")!, $"old-{node.Id}"))
+            );
+        }
+
         try
         {
             await ReplaceAllAsync(DistDbProcess.Executable, "--postpone-upgrade");
@@ -40,6 +68,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             await ReplaceAllAsync(previous);
             await ReplaceAllAsync(DistDbProcess.Executable);
             await WaitForProtocolAsync(cluster, ProtocolVersion.Current);
+            (await cluster.Master.ExecAsync(NewWrite)).Status.Should().Be(200);
+            await RunToolAsync(cluster, previous, "backup --to after.tar");
             await ContinueAsync();
         }
         finally
@@ -52,6 +82,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         rows.Select(r => r[0].GetString()).Order().Should().Equal(_acknowledged.Order());
         cluster.Nodes.SelectMany(n => n.QuarantineFiles).Should().BeEmpty("no replica had to be repaired");
         output.WriteLine($"{_acknowledged.Count} writes and as many strong reads succeeded.");
+        await CheckRestoresAsync(cluster);
         await CheckRefusalsAsync(cluster, previous);
 
         async Task ReplaceAllAsync(string executable, params string[] options)
@@ -59,6 +90,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             var leader = await cluster.FindLeaderAsync();
             foreach (var node in cluster.Nodes.OrderByDescending(n => (n == leader) == isLeaderFirst))
             {
+                (await cluster.Master.ExecAsync(NewWrite)).Text.Should().MatchRegex("no such function|only after the upgrade");
                 (await node.StopAsync()).Should().Be(0);
                 node.Executable = executable;
                 node.Start(options);
@@ -117,14 +149,41 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         }
     }
 
-    private async Task UseAsync(ProcessCluster cluster, ProcessNode preferred)
+    private static async Task<string> RunToolAsync(ProcessCluster cluster, string executable, string command)
     {
-        var servers = string.Join(',', cluster.Nodes.OrderBy(n => n != preferred).Select(n => n.Address));
-        await using var connection = new DistDbConnection($"Servers={servers};Consistency=Leased");
+        using var tool = DistDbProcess.StartProgram(
+            cluster.Folder,
+            Tenant.Environment,
+            executable,
+            [.. command.Split(' '), "--url", $"{cluster.Master.Address}"]
+        );
+        (await tool.WaitForExitAsync(TimeSpan.FromMinutes(2))).Should().Be(0, $"{command}: {tool.Errors}");
+        return tool.Output;
+    }
+
+    /// <summary>The previous version's backup and the newest scheduled one each give all rows, with the archive of both versions.</summary>
+    private async Task CheckRestoresAsync(ProcessCluster cluster)
+    {
+        var last = (await cluster.Master.ExecAsync(NewWrite)).Json.GetProperty("index").GetInt64();
+        await cluster.WaitUntilAsync("the log is archived, and a backup has the new format", async () =>
+            (await cluster.Master.StatusAsync())?.GetProperty("archived_index").GetInt64() >= last
+            && Directory.GetFiles(Path.Combine(cluster.Folder, "backups"), "*.list").Length > 0
+        );
+        foreach (var backup in (string[])["backups --source main", "before.db"])
+        {
+            await RunToolAsync(cluster, DistDbProcess.Executable, $"restore copy --replace --from {backup} --archive archive --at {last}");
+            var count = await new Tenant("copy", GuardedCluster.Admin).RunAsync(cluster.Master, "SELECT count(DISTINCT key) FROM t");
+            count.Rows.Should().Be($"[[{_acknowledged.Count}]]");
+        }
+    }
+
+    private async Task UseAsync(DbConnection client, string name)
+    {
+        await using var connection = client;
         await connection.OpenAsync();
         for (var i = 0; !_isDone; i++)
         {
-            var key = $"{preferred.Id}-{i}";
+            var key = $"{name}-{i}";
             var row = await connection.ExecuteScalarAsync<long>("INSERT INTO t (key) VALUES (@key) RETURNING rowid", new { key });
             _acknowledged.Enqueue(key);
             (await connection.ExecuteScalarAsync<string>("SELECT key FROM t WHERE rowid = @row", new { row })).Should().Be(key);
