@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Compares DistDb with etcd, PostgreSQL and Galera, each with three nodes and full durability, in turns on this machine, and prints the
-# ratios. On Debian, as root, it installs missing packages. All servers listen only on loopback, and are stopped at the end.
+# Compares DistDb with dqlite, etcd, PostgreSQL and Galera, each with three nodes and full durability, in turns on this machine, and prints
+# the ratios. On Debian, as root, it installs missing packages. All servers listen only on loopback, and are stopped at the end.
 # To measure the native executable: NATIVE_DISTDB=$(packaging/native.sh) bench/compare.sh
 # Options: see --help. Example: bench/compare.sh --peers etcd --clients 1,64 --seconds 10 --rounds 5
 # Application workloads on DistDb and PostgreSQL: bench/compare.sh --round-trip 2ms --clients 16,64
@@ -68,15 +68,22 @@ if [[ -n $baseline && ! "$*" =~ --(help|baseline-executable) ]]; then
   set -- "$@" --baseline-executable "$executable"
 fi
 
-declare -A programs=([etcd]=etcd-server [initdb]=postgresql [mariadbd]=mariadb-server [sysbench]=sysbench [rsync]=rsync)
-packages=()
+peers=dqlite,etcd,postgresql,galera
 if [[ "$*" == *--baseline-executable* ]]; then
-  programs=()
+  peers=
 elif [[ "$*" =~ --(workloads|round-trip|transaction-mode|bridge|provider) ]]; then
-  programs=([initdb]=postgresql)
-elif [[ ! -e /usr/lib/galera/libgalera_smm.so ]]; then
-  packages+=(galera-4)
+  peers=postgresql
+elif [[ "$*" =~ --peers[\ =]([a-z,]+) ]]; then
+  peers=${BASH_REMATCH[1]}
 fi
+
+declare -A programs=()
+packages=()
+[[ $peers != *dqlite* ]] || programs+=([cc]=build-essential)
+[[ $peers != *etcd* ]] || programs+=([etcd]=etcd-server)
+[[ $peers != *postgresql* ]] || programs+=([initdb]=postgresql)
+[[ $peers != *galera* ]] || programs+=([mariadbd]=mariadb-server [sysbench]=sysbench [rsync]=rsync)
+[[ $peers != *galera* || -e /usr/lib/galera/libgalera_smm.so ]] || packages+=(galera-4)
 for program in "${!programs[@]}"; do
   compgen -G "/usr/lib/postgresql/*/bin/$program" >/dev/null || PATH=$PATH:/usr/sbin command -v "$program" >/dev/null ||
     packages+=("${programs[$program]}")
@@ -95,6 +102,11 @@ if [[ ${#packages[@]} -gt 0 && "$*" != *--help* ]]; then
   fi
   apt-get update -qq
   DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${packages[@]}" >/dev/null
+fi
+
+if [[ $peers == *dqlite* && "$*" != *--help* ]]; then
+  DQLITE_NODE=$("$root/bench/dqlite.sh")
+  export DQLITE_NODE
 fi
 
 . "$root/bench/build.sh"

@@ -10,7 +10,7 @@ namespace DistDb.Bench.Compare;
 /// <summary><c>distdb-bench compare</c>: starts DistDb and other systems and measures them alternately.</summary>
 internal static class CompareCommand
 {
-    private static readonly string[] _names = ["etcd", "postgresql", "galera"];
+    private static readonly string[] _names = ["dqlite", "etcd", "postgresql", "galera"];
 
     public static Command Create()
     {
@@ -33,6 +33,10 @@ internal static class CompareCommand
             DefaultValueFactory = _ => 3,
         };
         var failOvers = new Option<int>("--failovers") { Description = "Number of failovers to measure", DefaultValueFactory = _ => 5 };
+        var election = new Option<int?>("--election-timeout")
+        {
+            Description = "Shortest election timeout of dqlite and etcd in milliseconds, instead of their defaults; DistDb's is 300",
+        };
         string[] workloadNames = [.. ApplicationComparison.All.Select(application => application.Name)];
         var workloads = OptionLists.Create<int>(
             "--workloads",
@@ -78,6 +82,7 @@ internal static class CompareCommand
             practice,
             rounds,
             failOvers,
+            election,
             workloads,
             roundTrip,
             mode,
@@ -110,6 +115,7 @@ internal static class CompareCommand
                         Practice = TimeSpan.FromSeconds(parsed.GetValue(practice)),
                         Rounds = parsed.GetValue(rounds),
                         FailOvers = parsed.GetValue(failOvers),
+                        ElectionTimeoutMs = parsed.GetValue(election),
                     };
                     if (parsed.GetResult(provider) is { Implicit: false })
                     {
@@ -205,7 +211,7 @@ internal static class CompareCommand
     )
     {
         var distDb = new DistDbPeer(FolderOf(folder, "distdb"));
-        Peer[] others = [.. names.Select(name => Create(name, FolderOf(folder, name)))];
+        Peer[] others = [.. names.Select(name => Create(name, FolderOf(folder, name), plan))];
         try
         {
             foreach (var peer in others.Prepend(distDb))
@@ -225,10 +231,11 @@ internal static class CompareCommand
         }
     }
 
-    private static Peer Create(string name, string folder) =>
+    private static Peer Create(string name, string folder, ComparisonPlan plan) =>
         name switch
         {
-            "etcd" => new EtcdPeer(folder),
+            "dqlite" => new DqlitePeer(folder, plan.ElectionTimeoutMs),
+            "etcd" => new EtcdPeer(folder, plan.ElectionTimeoutMs),
             "postgresql" => new PostgresPeer(folder),
             "galera" => new GaleraPeer(folder),
             _ => throw new ArgumentOutOfRangeException(nameof(name), name, null),

@@ -19,6 +19,9 @@ internal sealed record ComparisonPlan
 
     /// <summary>Number of failover measurements.</summary>
     public required int FailOvers { get; init; }
+
+    /// <summary>The shortest election timeout of the other systems; null for their defaults.</summary>
+    public int? ElectionTimeoutMs { get; init; }
 }
 
 /// <summary>One line of the result.</summary>
@@ -33,7 +36,7 @@ internal sealed record ComparisonLine(string What, int Clients, string System, S
 /// <param name="Lines">Results of the loads.</param>
 /// <param name="MemoryBytes">Memory use of each system's nodes after the loads that they share.</param>
 /// <param name="BulkMemoryBytes">Memory use of DistDb's nodes after the bulk inserts, which no other system gets.</param>
-/// <param name="FailOvers">For each system, the times from killing the leader to the next successful write, in ascending order.</param>
+/// <param name="FailOvers">For each system and signal to its leader, the times until the next write, in ascending order.</param>
 internal sealed record ComparisonOutcome(
     IReadOnlyList<ComparisonLine> Lines,
     IReadOnlyDictionary<string, long> MemoryBytes,
@@ -81,9 +84,12 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
 
         var bulkMemory = distDb.MemoryBytes;
         var failOvers = new Dictionary<string, IReadOnlyList<TimeSpan>>();
-        foreach (var peer in all)
+        foreach (var peer in all.OfType<ElectingPeer>().Where(_ => plan.FailOvers > 0))
         {
-            failOvers[peer.Name] = await FailOverAsync(peer, cancellation).ConfigureAwait(false);
+            foreach (var signal in (string[])["KILL", "STOP"])
+            {
+                failOvers[$"{peer.Name}, {signal}"] = await FailOverAsync(peer, signal, cancellation);
+            }
         }
 
         return new(
@@ -215,18 +221,13 @@ internal sealed class Comparison(DistDbPeer distDb, IReadOnlyList<Peer> others, 
         }
     }
 
-    private async Task<IReadOnlyList<TimeSpan>> FailOverAsync(Peer peer, CancellationToken cancellation)
+    private async Task<IReadOnlyList<TimeSpan>> FailOverAsync(ElectingPeer peer, string signal, CancellationToken cancellation)
     {
         var times = new List<TimeSpan>();
         for (var i = 0; i < plan.FailOvers; i++)
         {
-            await progress.WriteLineAsync($"{peer.Name}: killing the leader, {i + 1} of {plan.FailOvers}").ConfigureAwait(false);
-            if (await peer.FailOverAsync(cancellation).ConfigureAwait(false) is not { } time)
-            {
-                break;
-            }
-
-            times.Add(time);
+            await progress.WriteLineAsync($"{peer.Name}: {signal} to the leader, {i + 1} of {plan.FailOvers}").ConfigureAwait(false);
+            times.Add(await peer.FailOverAsync(signal, cancellation));
         }
 
         return [.. times.Order()];

@@ -34,20 +34,18 @@ internal static class ComparisonReport
         }
 
         loads.Write(output, isCsv: false);
-        var rest = new ToolTable("system", "MiB, three nodes", "failover median ms", "failover max ms", "failovers");
-        foreach (var (system, memory) in outcome.MemoryBytes)
+        var failOvers = new ToolTable("failover", "median ms", "max ms");
+        foreach (var (what, times) in outcome.FailOvers)
         {
-            var times = outcome.FailOvers[system];
-            rest.Add(
-                system,
-                Report.Number(memory >> 20, "N0"),
-                times.Count == 0 ? "" : Report.Number(times[times.Count / 2].TotalMilliseconds, "N0"),
-                times.Count == 0 ? "" : Report.Number(times[^1].TotalMilliseconds, "N0"),
-                Report.Number(times.Count, "N0")
+            failOvers.Add(
+                what,
+                Report.Number(times[times.Count / 2].TotalMilliseconds, "N0"),
+                Report.Number(times[^1].TotalMilliseconds, "N0")
             );
         }
 
-        rest.Write(output, isCsv: false);
+        failOvers.Write(output, isCsv: false);
+        output.WriteLine($"MiB of three nodes: {string.Join(", ", outcome.MemoryBytes.Select(one => $"{one.Key} {one.Value >> 20}"))}.");
         output.WriteLine(
             $"After the bulk inserts, which only {self} gets, its nodes used {Report.Number(outcome.BulkMemoryBytes >> 20, "N0")} MiB."
         );

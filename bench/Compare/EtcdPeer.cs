@@ -8,7 +8,8 @@ namespace DistDb.Bench.Compare;
 
 /// <summary>An etcd cluster, accessed through its JSON gateway, so that the protocol is comparable to DistDb's.</summary>
 /// <param name="folder">Folder for the nodes' files.</param>
-internal sealed class EtcdPeer(string folder) : HttpPeer(portsPerNode: 2)
+/// <param name="electionTimeoutMs">The shortest election timeout; null for the default of 1,000.</param>
+internal sealed class EtcdPeer(string folder, int? electionTimeoutMs) : HttpPeer(portsPerNode: 2)
 {
     /// <summary>Number of keys that one client writes or reads in turn.</summary>
     private const int KeysPerClient = 256;
@@ -74,6 +75,8 @@ internal sealed class EtcdPeer(string folder) : HttpPeer(portsPerNode: 2)
             Path.Combine(folder, $"etcd-{id}.log"),
             null,
             "etcd",
+            $"--election-timeout={electionTimeoutMs ?? 1000}",
+            $"--heartbeat-interval={(electionTimeoutMs ?? 1000) / 10}",
             "--name",
             $"e{id}",
             "--data-dir",

@@ -61,13 +61,6 @@ internal abstract class Peer(int nodeCount = Peer.ComparedNodeCount) : IAsyncDis
     /// <param name="cancellation">Cancels the load.</param>
     public abstract Task<Sample> RunAsync(Job job, bool throughFollower, int clients, LoadTime load, CancellationToken cancellation);
 
-    /// <summary>
-    /// Kills the leader with <c>kill -9</c> and restarts it when another node accepts writes. Returns null if the system has no automatic
-    /// failover.
-    /// </summary>
-    /// <returns>The time from the kill to the next successful write on another node.</returns>
-    public virtual Task<TimeSpan?> FailOverAsync(CancellationToken cancellation) => Task.FromResult<TimeSpan?>(null);
-
     public virtual ValueTask DisposeAsync()
     {
         foreach (var node in Running)

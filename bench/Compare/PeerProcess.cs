@@ -95,10 +95,14 @@ internal sealed class PeerProcess : IDisposable
         _process.WaitForExit();
     }
 
+    /// <summary>Sends a signal such as <c>STOP</c> to the process.</summary>
+    public Task SignalAsync(string signal, CancellationToken cancellation) =>
+        RunAsync(null, "sh", ["-c", FormattableString.Invariant($"kill -{signal} {_process.Id}")], cancellation);
+
     /// <summary>Sends <c>SIGTERM</c> to the process, and waits for its exit.</summary>
     public async Task StopAsync(CancellationToken cancellation)
     {
-        await RunAsync(null, "sh", ["-c", FormattableString.Invariant($"kill {_process.Id}")], cancellation).ConfigureAwait(false);
+        await SignalAsync("TERM", cancellation).ConfigureAwait(false);
         await _process.WaitForExitAsync(cancellation).ConfigureAwait(false);
     }
 

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using DistDb.Tools;
 
 namespace DistDb.Bench.Compare;
@@ -44,6 +45,49 @@ internal static class Waiting
             }
 
             await Task.Delay(pause, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Begins an attempt on each node every 10 ms, until one returns true. They overlap, because etcd passes a request to its dead leader
+    /// and then waits. One attempt after the other would measure our time limit instead of its election.
+    /// </summary>
+    /// <exception cref="ToolException">None has succeeded within a minute.</exception>
+    public static async Task UntilAnySucceedsAsync<T>(
+        T[] nodes,
+        Func<T, CancellationToken, Task<bool>> attempt,
+        CancellationToken cancellation
+    )
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        end.CancelAfter(TimeSpan.FromMinutes(1));
+        List<Task<bool>> attempts = [];
+        while (!end.IsCancellationRequested)
+        {
+            attempts.AddRange(nodes.Select(TryAsync));
+            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(10), end.Token));
+        }
+
+        if (!(await Task.WhenAll(attempts)).Contains(true))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            throw new ToolException("No node accepted the request within a minute.", ExitCode.Failure);
+        }
+
+        async Task<bool> TryAsync(T node)
+        {
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
+            limit.CancelAfter(TimeSpan.FromSeconds(1));
+            try
+            {
+                var hasSucceeded = await attempt(node, limit.Token);
+                await (hasSucceeded ? end.CancelAsync() : Task.CompletedTask);
+                return hasSucceeded;
+            }
+            catch (Exception e) when (e is SocketException or IOException or OperationCanceledException)
+            {
+                return false;
+            }
         }
     }
 
