@@ -45,38 +45,19 @@ internal static class Program
             BuildVersion.Commit,
             SqliteLibrary.Bundled.Version
         );
-        foreach (var command in NodeCommand.Create())
-        {
-            root.Add(command);
-        }
-
-        root.Add(ClusterTool.Create());
-        root.Add(InitTool.Create());
-        root.Add(RunTool.Create());
-        root.Add(ShellTool.Create());
-        root.Add(MigrateTool.Create());
-        root.Add(StatusTool.Create());
-        root.Add(HealthTool.Create());
-        root.Add(DoctorTool.Create());
-        root.Add(ActivityTool.Create());
-        root.Add(OutboxTool.Create());
-        root.Add(ShowAllTool.Create());
-        root.Add(ChangesTool.Create());
-        root.Add(SendDummyTool.Create());
-        root.Add(PromoteTool.Create());
-        root.Add(MembersTool.Create());
-        root.Add(SettingsTool.Create());
-        root.Add(VerifyTool.Create());
-        root.Add(CompactTool.Create());
-        root.Add(BenchTool.Create());
-        root.Add(TokenTool.Create());
-        root.Add(BackupTool.Create());
-        root.Add(RestoreTool.Create());
-        root.Add(DecryptTool.Create());
-        root.Add(ImportTool.Create());
-        root.Add(MoveTool.Create());
-        root.Add(CompletionTool.Create());
-        root.Add(ManualTool.Create(BuildVersion.Current));
+        root.Add("Start a cluster", [ClusterTool.Create(), InitTool.Create(), .. NodeCommand.Create()]);
+        root.Add("Work with data", [ShellTool.Create(), RunTool.Create(), MigrateTool.Create(), ChangesTool.Create(), OutboxTool.Create()]);
+        root.Add("Try and measure", [SendDummyTool.Create(), ShowAllTool.Create(), BenchTool.Create()]);
+        root.Add("Monitor", [StatusTool.Create(), HealthTool.Create(), DoctorTool.Create(), ActivityTool.Create(), VerifyTool.Create()]);
+        root.Add(
+            "Administer",
+            [MembersTool.Create(), PromoteTool.Create(), SettingsTool.Create(), TokenTool.Create(), CompactTool.Create()]
+        );
+        root.Add(
+            "Back up and copy",
+            [BackupTool.Create(), RestoreTool.Create(), DecryptTool.Create(), ImportTool.Create(), MoveTool.Create()]
+        );
+        root.Add("Get help", [CompletionTool.Create(), ManualTool.Create(BuildVersion.Current)]);
         return root;
     }
 }

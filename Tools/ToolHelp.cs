@@ -6,7 +6,7 @@ using DistDb.Tools.NodeCommands;
 namespace DistDb.Tools;
 
 /// <summary>
-/// Extends <c>--help</c>. Options with an <see cref="OptionHeading"/> are listed under it, after the others. The text after the first empty
+/// Extends <c>--help</c>. Options with a <see cref="HelpHeading"/> are listed under it, after the others. The text after the first empty
 /// line of a command's description, such as examples, is shown at the end of the command's own help, but not in the list of all commands.
 /// </summary>
 internal sealed class ToolHelp(HelpAction usual, IReadOnlyDictionary<Command, string> more) : SynchronousCommandLineAction
@@ -18,7 +18,13 @@ internal sealed class ToolHelp(HelpAction usual, IReadOnlyDictionary<Command, st
     {
         var command = parseResult.CommandResult.Command;
         var output = parseResult.InvocationConfiguration.Output;
-        var groups = command.Options.Where(option => !option.Hidden).ToLookup(OptionHeading.Of);
+        if (command is RootCommand root)
+        {
+            WriteOverview(root, output);
+            return ExitCode.Success;
+        }
+
+        var groups = command.Options.Where(option => !option.Hidden).ToLookup(HelpHeading.Of);
         SetHidden(true);
         var exitCode = usual.Invoke(parseResult);
         SetHidden(false);
@@ -55,6 +61,31 @@ internal sealed class ToolHelp(HelpAction usual, IReadOnlyDictionary<Command, st
         {
             option.Action = new ToolHelp((HelpAction)option.Action!, more);
         }
+    }
+
+    /// <summary>Lists the program's commands by task. The usual help can only show one list.</summary>
+    private static void WriteOverview(RootCommand root, TextWriter output)
+    {
+        var commands = root.Subcommands.Where(command => !command.Hidden).ToArray();
+        var width = commands.Max(command => UsageOf(command).Length);
+        output.WriteLine(root.Description);
+        output.WriteLine();
+        output.WriteLine("Usage:");
+        output.WriteLine("  distdb <command> [options]");
+        output.WriteLine("  distdb <command> --help");
+        output.WriteLine("  distdb --version");
+        foreach (var group in commands.GroupBy(HelpHeading.Of))
+        {
+            output.WriteLine();
+            output.WriteLine($"{group.Key ?? "Commands"}:");
+            foreach (var command in group)
+            {
+                output.WriteLine($"  {UsageOf(command).PadRight(width)}  {command.Description}");
+            }
+        }
+
+        static string UsageOf(Command command) =>
+            command.Name + string.Concat(command.Arguments.Where(a => a.Arity.MinimumNumberOfValues > 0).Select(a => $" <{a.Name}>"));
     }
 
     /// <summary>Formats options like the usual help, by taking the last section of the help for a command that has only these.</summary>
