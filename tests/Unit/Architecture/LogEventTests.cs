@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace DistDb.Tests.Unit.Architecture;
 
-/// <summary>Each log event has a unique ID and is documented in docs/operating.md. New events must be added there.</summary>
+/// <summary>Each log event has a unique ID and is documented in docs/log-events.md. New events must be added there.</summary>
 public sealed partial class LogEventTests
 {
     private static readonly List<LoggerMessageAttribute> _events =
@@ -34,7 +34,7 @@ public sealed partial class LogEventTests
     public void Documented_log_events_match_the_code()
     {
         var documented = Rows()
-            .Matches(Repository.Read("docs/operating.md"))
+            .Matches(Repository.Read("docs/log-events.md"))
             .Select(m =>
                 (int.Parse(m.Groups["id"].Value, CultureInfo.InvariantCulture), m.Groups["level"].Value, m.Groups["message"].Value)
             );

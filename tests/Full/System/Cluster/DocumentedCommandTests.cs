@@ -24,6 +24,7 @@ public sealed class DocumentedCommandTests : IDisposable
         "docs/backup.md",
         "docs/security.md",
         "docs/operating.md",
+        "docs/monitoring.md",
         "docs/performance.md",
     ];
 
