@@ -37,7 +37,7 @@ public abstract class MissionCluster : IAsyncLifetime
         return Processes.DisposeAsync();
     }
 
-    /// <summary>Whether a client should send its request again after this error (docs/http-api.md).</summary>
+    /// <summary>Whether a client should send its request again after this error (docs/errors.md).</summary>
     internal static bool IsTemporary(string? code) => code is "no_quorum" or "outcome_unknown" or "not_ready" or "timeout";
 
     /// <summary>Sends a JSON request to <c>/query</c>, with a new id unless it has one. The answer may be an error.</summary>

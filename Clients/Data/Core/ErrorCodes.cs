@@ -1,6 +1,6 @@
 namespace DistDb.Data.Core;
 
-/// <summary>The codes of those errors of nodes that clients and tools act on. docs/http-api.md explains all.</summary>
+/// <summary>The codes of those errors of nodes that clients and tools act on. docs/errors.md explains all.</summary>
 internal static class ErrorCodes
 {
     public const string BadRequest = "bad_request";

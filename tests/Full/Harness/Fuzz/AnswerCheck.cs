@@ -10,7 +10,7 @@ internal sealed class AnswerCheck(params string[] secrets)
     private static readonly UTF8Encoding _strict = new(false, throwOnInvalidBytes: true);
 
     /// <summary>
-    /// The error codes of docs/http-api.md and of ASP.NET Core, with their statuses. A healthy node returns no others.
+    /// The error codes of docs/errors.md and of ASP.NET Core, with their statuses. A healthy node returns no others.
     /// </summary>
     private static readonly Dictionary<string, int> _codes = new()
     {
