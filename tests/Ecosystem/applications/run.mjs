@@ -1,5 +1,5 @@
-// Runs two instances of an application while clients store items: first on a plain file, then on three nodes with default settings, whose
-// leader is killed. The cluster gets the file that the killed instances have left. At last, they start again while the master is down.
+// Runs an application while clients store items: first on a plain file, then twice on three nodes with default settings, whose leader is
+// killed. The cluster gets the file that the killed instance has left. At last, both start again while the master is down.
 // Usage: node run.mjs APPLICATION DISTDB FOLDER FIRST_PORT
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -76,10 +76,10 @@ async function startInstance(folder, number, env) {
   return { ...instance, child };
 }
 
-/** Stores items through both instances, checks them, and returns the requests that have failed. */
+/** Stores items through all instances, checks them, and returns the requests that have failed. */
 async function run(title, clientCount, env, disturb) {
   const folder = join(work, title);
-  const instances = [await startInstance(folder, 0, env), await startInstance(folder, 1, env)];
+  const instances = [await startInstance(folder, 0, env), ...(env.APP_SERVERS ? [await startInstance(folder, 1, env)] : [])];
   const requests = [];
   const acknowledged = () => requests.filter(request => request.isOk).map(request => request.name);
   let isOver = false;
@@ -129,7 +129,8 @@ if (application.seed) {
   copyFileSync(application.seed, file);
 }
 
-// The control shows that the application and this script work. It is no test of SQLite's locks between processes, so it has one client.
+// The control shows that the application and this script work. It is no test of SQLite's locks between processes, so it has one client
+// and one instance. With two instances of Umbraco on one file, a request once hung.
 assert.deepEqual(await run('file', 1, {}), [], 'No request fails on a file.');
 
 // Over HTTP, the file is not imported, and each schema statement needs the master.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs unchanged applications for SQLite with two instances: on a file, and on three nodes whose leader is killed (run.mjs).
+# Runs unchanged applications for SQLite on a file, and with two instances on three nodes whose leader is killed (run.mjs).
 # Requires npm with Node.js 20.19 or newer.
 # Usage: tests/run.sh applications [smtp4dev | identity | dotnet8 | umbraco | hangfire | wolverine | cache | payload]...
 set -euo pipefail
