@@ -134,7 +134,13 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
             // Lanes
             var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
-            var checkpoints = new CheckpointSchedule(options.Log, changedMax: 2 * Databases.Options.OpenDatabasesMax, Log.Disk, time);
+            var checkpoints = new CheckpointSchedule(
+                options.Log,
+                changedMax: 2 * Databases.Options.OpenDatabasesMax,
+                () => Databases.Files.Count,
+                Log.Disk,
+                time
+            );
             var host = new LaneHost(Databases, Applied, local, () => Workers!.StartWorker());
             var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
             Scheduler = new(queue, Pending, Position, Health, Log, checkpoints, host, parallelMax, time);

@@ -106,6 +106,26 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    public async Task The_log_is_truncated_while_databases_come_and_go()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(_ =>
+            ScenarioCluster.Options with
+            {
+                Log = new() { TailEntriesMax = 50 },
+            }
+        );
+
+        for (var i = 0; i < 60; i++)
+        {
+            await TenantCluster.ChangeAsync(cluster, new CreateDatabaseOperation($"tenant_{i}", IfNotExists: false));
+            await TenantCluster.ChangeAsync(cluster, new DropDatabaseOperation($"tenant_{i}", IfExists: false));
+            await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.1));
+        }
+
+        cluster[0].Monitor.View.FirstLogIndex.Value.Should().BeGreaterThan(40);
+    }
+
+    [Scenario]
     public async Task The_log_is_truncated_during_a_long_write_at_the_leader()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options with { Log = new() { TailEntriesMax = 5 } });

@@ -9,9 +9,10 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 /// <param name="log">How much the log may grow between two checkpoints.</param>
 /// <param name="changedMax">How many files may change between two checkpoints.</param>
+/// <param name="countFiles">Returns how many files exist, without taking a lock.</param>
 /// <param name="disk">The log's disk. On a small one, the log may grow less.</param>
 /// <param name="time">The clock.</param>
-internal sealed class CheckpointSchedule(LogOptions log, int changedMax, DiskAccount disk, TimeProvider time)
+internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<int> countFiles, DiskAccount disk, TimeProvider time)
 {
     /// <summary>An idle node syncs its files if more than this many have changed.</summary>
     public const int IdleChangedMax = 16;
@@ -52,9 +53,12 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, DiskAcc
         var entryCount = applied - _index;
         var isIdle = time.GetElapsedTime(_changedAt) >= IdleTime;
 
+        // A dropped file costs no sync. If it counted, short-lived tenants would postpone the checkpoint faster than entries arrive.
+        var syncCount = Math.Min(_changed.Count, countFiles());
+
         // The last checkpoint may have ended just before a large entry, which would otherwise stay in the log of an idle node.
         var isDue =
-            entryCount >= Math.Max(1, Math.Min(log.CheckpointEntries, log.TailEntriesMax)) * Math.Max(1L, _changed.Count / FilesPerInterval)
+            entryCount >= Math.Max(1, Math.Min(log.CheckpointEntries, log.TailEntriesMax)) * Math.Max(1L, syncCount / FilesPerInterval)
             || logBytes - _logBytesMin >= disk.Scale(LogOptions.CheckpointBytes)
             || (isIdle && logBytes - disk.Scale(LogOptions.CheckpointBytes) >= tailBytes)
             || _changed.Count > Math.Max(IdleChangedMax, isIdle ? 0 : changedMax);

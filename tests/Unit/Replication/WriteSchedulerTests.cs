@@ -41,7 +41,13 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         (_first, _second) = (new(() => _wakeCount++), new(() => _wakeCount++));
         _pending = new(_self, 1, new(), new(_time)) { Forward = Forward, DescribeQuorum = () => "" };
         _queue = new(new(), _time, _pending.Dropped);
-        var checkpoints = new CheckpointSchedule(new() { CheckpointEntries = 100 }, changedMax: 50, DiskAccount.None, _time);
+        var checkpoints = new CheckpointSchedule(
+            new() { CheckpointEntries = 100 },
+            changedMax: 50,
+            countFiles: () => 1000,
+            DiskAccount.None,
+            _time
+        );
         _scheduler = new(_queue, _pending, _position, _health, _log, checkpoints, this, parallelMax: 1, _time);
         _scheduler.Restart(Append(null).Index, default);
     }
