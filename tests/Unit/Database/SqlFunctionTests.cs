@@ -13,7 +13,14 @@ public sealed class SqlFunctionTests
     public void All_SQLite_functions_are_classified()
     {
         using var database = Create();
-        string[] all = [.. SqlFunctions.Deterministic, .. SqlFunctions.Pinned, .. SqlFunctions.Refused, .. SqlFunctions.Operators];
+        string[] all =
+        [
+            .. SqlFunctions.Deterministic,
+            .. SqlFunctions.Pinned,
+            .. SqlFunctions.Refused,
+            .. SqlFunctions.Unsupported,
+            .. SqlFunctions.Operators,
+        ];
         var calls = all.Select(SqlFunctions.Parse).ToList();
         var unknown = FunctionsOf(database).Where(f => !calls.Exists(c => IsCall(f, c)));
         unknown.Should().BeEmpty("each must be in one of the lists of SqlFunctions");
@@ -62,6 +69,16 @@ public sealed class SqlFunctionTests
                 failure.Code.Should().BeOneOf([FailureCode.Forbidden, FailureCode.SqlError], call);
                 database.Do($"DROP TABLE by_{name}");
             }
+        }
+    }
+
+    [Fact]
+    public void Unsupported_functions_fail_with_a_reason()
+    {
+        using var database = Create();
+        foreach (var call in SqlFunctions.Unsupported)
+        {
+            database.Fail($"INSERT INTO seen SELECT '', {call}").Detail.Should().StartWith("Only vectors of 32-bit floats", call);
         }
     }
 

@@ -194,6 +194,12 @@ internal static class SqlFunctions
             unlikely(1)
             upper('abc')
             zeroblob(3)
+            vector('[1,2]')
+            vector32('[1,2]')
+            vector_distance_cos('[1,2]', '[3,1]')
+            vector_distance_l2('[1,2]', '[3,1]')
+            vector_extract('[0.1,2]')
+            libsql_vector_idx('[1,2]', 'dimensions=2')
             """
         );
 
@@ -239,6 +245,10 @@ internal static class SqlFunctions
             total_changes()
             """
         );
+
+    /// <summary>libSQL's other types of vectors, which exist only to give a clear error.</summary>
+    public static IReadOnlyList<string> Unsupported { get; } =
+    ["vector64('[1]')", "vector16('[1]')", "vectorb16('[1]')", "vector8('[1]')", "vector1bit('[1]')"];
 
     /// <summary>Implementations of operators, which fail when called as functions.</summary>
     public static IReadOnlyList<string> Operators { get; } = ["match('a', 'b')"];
