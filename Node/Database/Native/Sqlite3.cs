@@ -116,7 +116,8 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, void> sqlite3_free = (delegate* unmanaged<nint, void>)Export(library);
     public readonly delegate* unmanaged<nint, nint> sqlite3_user_data = (delegate* unmanaged<nint, nint>)Export(library);
     public readonly delegate* unmanaged<nint, int, void*> sqlite3_get_auxdata = (delegate* unmanaged<nint, int, void*>)Export(library);
-    public readonly delegate* unmanaged<nint, int, void*, nint, void> sqlite3_set_auxdata = (delegate* unmanaged<nint, int, void*, nint, void>)Export(library);
+    public readonly delegate* unmanaged<nint, int, void*, nint, void> sqlite3_set_auxdata =
+        (delegate* unmanaged<nint, int, void*, nint, void>)Export(library);
     public readonly delegate* unmanaged<nint, long> sqlite3_value_int64 = (delegate* unmanaged<nint, long>)Export(library);
     public readonly delegate* unmanaged[SuppressGCTransition]<nint, int> sqlite3_value_type =
         (delegate* unmanaged[SuppressGCTransition]<nint, int>)Export(library);
