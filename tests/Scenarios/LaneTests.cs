@@ -115,6 +115,12 @@ public sealed class LaneTests
             }
         );
 
+        for (var i = 0; i < 40; i++)
+        {
+            await TenantCluster.ChangeAsync(cluster, new CreateDatabaseOperation($"idle_{i}", IfNotExists: false));
+        }
+
+        await cluster.Loop.DelayAsync(2 * CheckpointSchedule.IdleTime);
         for (var i = 0; i < 60; i++)
         {
             await TenantCluster.ChangeAsync(cluster, new CreateDatabaseOperation($"tenant_{i}", IfNotExists: false));
@@ -122,7 +128,7 @@ public sealed class LaneTests
             await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.1));
         }
 
-        cluster[0].Monitor.View.FirstLogIndex.Value.Should().BeGreaterThan(40);
+        cluster[0].Monitor.View.FirstLogIndex.Value.Should().BeGreaterThan(80);
     }
 
     [Scenario]

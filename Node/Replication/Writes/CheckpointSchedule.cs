@@ -9,10 +9,10 @@ namespace DistDb.Node.Replication.Writes;
 /// </summary>
 /// <param name="log">How much the log may grow between two checkpoints.</param>
 /// <param name="changedMax">How many files may change between two checkpoints.</param>
-/// <param name="countFiles">Returns how many files exist, without taking a lock.</param>
+/// <param name="exists">Returns whether a file exists, without taking a lock.</param>
 /// <param name="disk">The log's disk. On a small one, the log may grow less.</param>
 /// <param name="time">The clock.</param>
-internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<int> countFiles, DiskAccount disk, TimeProvider time)
+internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<string, bool> exists, DiskAccount disk, TimeProvider time)
 {
     /// <summary>An idle node syncs its files if more than this many have changed.</summary>
     public const int IdleChangedMax = 16;
@@ -30,6 +30,9 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<in
     private readonly Queue<string> _remaining = new();
     private long _changedAt;
 
+    // These changed files cost no sync. If they counted, short-lived tenants would postpone the checkpoint faster than entries arrive.
+    private readonly HashSet<string> _dropped = [];
+
     // The last checkpoint, and the smallest size of the log since it began.
     private LogIndex _index;
     private bool _isRunning;
@@ -40,6 +43,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<in
     public void NoteChanged(string name)
     {
         _changed.Add(name);
+        _ = exists(name) ? _dropped.Remove(name) : _dropped.Add(name);
         _changedAt = time.GetTimestamp();
     }
 
@@ -52,9 +56,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<in
         _logBytesMin = Math.Min(_logBytesMin, logBytes);
         var entryCount = applied - _index;
         var isIdle = time.GetElapsedTime(_changedAt) >= IdleTime;
-
-        // A dropped file costs no sync. If it counted, short-lived tenants would postpone the checkpoint faster than entries arrive.
-        var syncCount = Math.Min(_changed.Count, countFiles());
+        var syncCount = _changed.Count - _dropped.Count;
 
         // The last checkpoint may have ended just before a large entry, which would otherwise stay in the log of an idle node.
         var isDue =
@@ -74,6 +76,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<in
         }
 
         _changed.Clear();
+        _dropped.Clear();
     }
 
     /// <summary>The next step of the checkpoint, or null.</summary>
@@ -94,6 +97,7 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<in
     {
         (_index, _isRunning) = (index, false);
         _changed.Clear();
+        _dropped.Clear();
         _remaining.Clear();
     }
 }

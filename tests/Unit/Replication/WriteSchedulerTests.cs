@@ -44,7 +44,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
         var checkpoints = new CheckpointSchedule(
             new() { CheckpointEntries = 100 },
             changedMax: 50,
-            countFiles: () => 1000,
+            exists: _ => true,
             DiskAccount.None,
             _time
         );
