@@ -1,27 +1,23 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Replaces random column names before they are stored. In a subquery, view or <c>CREATE TABLE ... AS</c>, SQLite calls columns with equal
+/// Replaces random column names before the writer stores or returns them. In a subquery, view or <c>CREATE TABLE ... AS</c>, SQLite calls columns with equal
 /// names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads of the process, so
 /// it cannot be seeded for one statement. Here the numbers continue with 5.
 /// </summary>
-internal static class RandomColumnNames
+internal static partial class RandomColumnNames
 {
     private const int RegularNumberMax = 4;
 
-    private const string FindInOtherDefinitions = """
-        SELECT name FROM (SELECT name, sql FROM main.sqlite_master UNION ALL SELECT name, sql FROM sqlite_temp_master)
-        WHERE name <> ?1 AND instr(sql, ?2)
+    private const string ListOtherDefinitions = """
+        SELECT sql FROM (SELECT name, sql FROM main.sqlite_master UNION ALL SELECT name, sql FROM sqlite_temp_master)
+        WHERE name IS NOT ?1 AND instr(sql, ':')
         """;
-
-    /// <summary>
-    /// Whether a result may have such names. The regular ones need not be there: a query can select one table of a join in parentheses.
-    /// </summary>
-    public static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
 
     /// <summary>Renames such columns in a table that has just been created.</summary>
     /// <param name="sql">The statement that has created it.</param>
@@ -30,7 +26,7 @@ internal static class RandomColumnNames
     public static bool Replace(Connection connection, string table, bool isTemporary, string sql)
     {
         var columns = connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1)", table);
-        var random = columns.Zip(Renumber(connection, columns, table, [sql])).Where(names => names.First != names.Second).ToList();
+        var random = columns.Zip(Renumber(connection, columns, table, sql)).Where(names => names.First != names.Second).ToList();
         foreach (var (column, name) in random)
         {
             connection.EditSchema(
@@ -42,28 +38,44 @@ internal static class RandomColumnNames
         return random.Count > 0;
     }
 
-    /// <summary>Renames such columns in a result that all replicas store for an idempotency key.</summary>
+    /// <summary>
+    /// Renames such columns in a result. All replicas may store it for an idempotency key. And a view keeps its names in each connection, so
+    /// a client's later write that used one would succeed only on this node.
+    /// </summary>
+    /// <param name="sql">The statement that has just returned it.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public static StatementResult Replace(Connection connection, StatementResult result, WriteCommand write) =>
+    public static StatementResult Replace(Connection connection, StatementResult result, string sql) =>
         result.Rows is { } rows && MayBeAmong(rows.Columns)
             ? result with
             {
-                Rows = rows with { Columns = Renumber(connection, rows.Columns, "", write.Statements.Select(s => s.Sql)) },
+                Rows = rows with { Columns = Renumber(connection, rows.Columns, newTable: null, sql) },
             }
             : result;
 
-    private static string[] Renumber(Connection connection, IReadOnlyList<string> columns, string table, IEnumerable<string> statements)
+    private static string[] Renumber(Connection connection, IReadOnlyList<string> columns, string? newTable, string sql)
     {
+        if (!MayBeAmong(columns))
+        {
+            return [.. columns];
+        }
+
+        // A name that a client has chosen, such as "port:80", is in its statement or in the definition of its source.
+        var definitions = connection.ReadTexts(ListOtherDefinitions, newTable is null ? [] : [newTable]);
+        var chosen = definitions.Append(sql).SelectMany(text => Number().Matches(text)).Select(match => match.Value).ToHashSet();
         var names = columns.ToHashSet(StringComparer.OrdinalIgnoreCase);
         var numbers = Enumerable.Range(RegularNumberMax + 1, 2 * columns.Count);
         return [.. columns.Select(column => IsRandom(column) ? numbers.Select(n => WithNumber(column, n)).First(names.Add) : column)];
 
-        // A name that a client has chosen, such as "port:80", is in its statements or in the definition of its source.
-        bool IsRandom(string column) =>
-            FindHighNumber(column) is { } suffix
-            && !statements.Any(sql => sql.Contains(suffix, StringComparison.Ordinal))
-            && connection.ReadTexts(FindInOtherDefinitions, table, suffix).Count == 0;
+        bool IsRandom(string column) => FindHighNumber(column) is { } suffix && !chosen.Contains(suffix);
     }
+
+    /// <summary>
+    /// Whether a result may have such names. The regular ones need not be there: a query can select one table of a join in parentheses.
+    /// </summary>
+    private static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
+
+    [GeneratedRegex(":[0-9]+")]
+    private static partial Regex Number();
 
     /// <summary>The end of a name, such as <c>:80</c>, if that is a number beyond the regular ones; otherwise null.</summary>
     private static string? FindHighNumber(string column) =>

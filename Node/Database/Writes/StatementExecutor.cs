@@ -238,6 +238,7 @@ internal sealed class StatementExecutor(
             }
         }
 
+        result = RandomColumnNames.Replace(connection, result, statement.Sql);
         if (inserted is not null && (rights.FindsKeys || statement.ExpectedKeys is not null))
         {
             result = result with { Keys = FindKeys(inserted, result, rights) };
@@ -330,14 +331,23 @@ internal sealed class StatementExecutor(
 
             try
             {
-                return prepared.Kind != StatementKind.Read ? new(FailureCode.Forbidden, "This PRAGMA is not available in a transaction.")
-                    : _runner.TryRun(prepared, statement.Parameters, collectRows: true, out result, out failure) ? null
-                    : failure;
+                if (prepared.Kind != StatementKind.Read)
+                {
+                    return new(FailureCode.Forbidden, "This PRAGMA is not available in a transaction.");
+                }
+
+                if (!_runner.TryRun(prepared, statement.Parameters, collectRows: true, out result, out failure))
+                {
+                    return failure;
+                }
             }
             finally
             {
                 prepared.Release();
             }
+
+            result = RandomColumnNames.Replace(connection, result, statement.Sql);
+            return null;
         }
         finally
         {

@@ -287,12 +287,6 @@ internal sealed class WriteExecutor(
                 {
                     return command.IsTransaction ? failure with { StatementIndex = i } : failure;
                 }
-
-                if (command is { IdempotencyKey: not null, Interactive: null })
-                {
-                    // At once, because a later statement may drop the table whose definition shows that a name is not random.
-                    results[i] = RandomColumnNames.Replace(connection, results[i], command);
-                }
             }
 
             if (command.IsTransaction && TransactionSettings.FindUnused(command.Statements) is var (position, unused))

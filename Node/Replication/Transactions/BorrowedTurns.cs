@@ -3,7 +3,6 @@ using System.Collections.Concurrent;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -120,7 +119,6 @@ internal sealed class BorrowedTurns(
             return
                 outcome is { IsOver: false, Result: var result, Failure: var failure }
                 && (failure is null || SeenResult.DependsOnData(failure))
-                && !RandomColumnNames.MayBeAmong(result?.Rows?.Columns ?? [])
                 && turn.TryAnswer(request.Describes ? null : new(statement, SeenResult.DigestOf(result, failure)), time)
                 ? outcome
                 : null;

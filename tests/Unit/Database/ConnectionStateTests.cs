@@ -91,11 +91,24 @@ public sealed class ConnectionStateTests : IDisposable
         _database.Execute(write).Should().BeOfType<WriteOutcome.Duplicate>().Which.Results[0].Rows!.Columns.Should().EndWith("id:6");
     }
 
+    // A write that used such a name would succeed only on the leader.
     [Fact]
-    public void Stored_result_keeps_a_chosen_name_whose_table_is_dropped_afterwards()
+    public void Results_do_not_tell_the_random_names_that_the_writer_has_for_a_view()
     {
-        _database.Do("CREATE TABLE t([port:80])");
-        var write = _database.Transaction(TestDatabase.Sql("SELECT * FROM t"), TestDatabase.Sql("DROP TABLE t")) with
+        _database.Do("CREATE TABLE a AS SELECT 1 AS id", $"CREATE VIEW v AS {SevenIds}");
+        var write = _database.Transaction(TestDatabase.Sql("SELECT * FROM v"));
+
+        _database.Execute(write).Should().BeOfType<WriteOutcome.Succeeded>().Which.Results[0].Rows!.Columns.Should().EndWith("id:6");
+        Step("SELECT * FROM v").Result!.Rows!.Columns.Should().EndWith("id:6");
+    }
+
+    [Theory]
+    [InlineData("t")]
+    [InlineData("[]")]
+    public void Stored_result_keeps_a_chosen_name_whose_table_is_dropped_afterwards(string table)
+    {
+        _database.Do($"CREATE TABLE {table}([port:80])");
+        var write = _database.Transaction(TestDatabase.Sql($"SELECT * FROM {table}"), TestDatabase.Sql($"DROP TABLE {table}")) with
         {
             IdempotencyKey = "k",
         };
