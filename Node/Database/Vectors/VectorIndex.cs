@@ -21,8 +21,6 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
 
     private const string DimensionsOption = "dimensions=";
 
-    private static readonly string[] _literals = ["NULL", "TRUE", "FALSE"];
-
     /// <summary>Reads an index's statement in <c>sqlite_master</c>; null if it is another kind of index.</summary>
     /// <exception cref="FormatException">It calls <see cref="Function"/> in an unsupported way.</exception>
     public static VectorIndex? Parse(string sql)
@@ -38,7 +36,7 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
         Require(
             tokens.TakeSymbol('(') && tokens.Take().Text.Equals(Function, StringComparison.OrdinalIgnoreCase) && tokens.TakeSymbol('(')
         );
-        Require(tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name && !_literals.Any(tokens.IsKeyword));
+        Require(tokens.Current.Kind is SqlTokenKind.Word or SqlTokenKind.Name && !tokens.IsKeyword("NULL"));
         var (column, isEuclidean, dimensions) = (tokens.Take().Text, false, (int?)null);
         while (tokens.TakeSymbol(','))
         {

@@ -105,6 +105,14 @@ public sealed class VectorTests : IDisposable
         List($"SELECT id FROM vector_top_k('main.i', '[1,0]', {k})").Should().Be(expected);
     }
 
+    [Fact]
+    public void Indexed_column_can_be_renamed_to_true()
+    {
+        _database.Do(Table, Rows, Index, "ALTER TABLE t RENAME v TO true");
+
+        List("SELECT id FROM vector_top_k('i', '[1,0]', 2)").Should().Be("3,6");
+    }
+
     [Theory]
     [InlineData("'i', '[1,0]', -1", "*integer from 0*")]
     [InlineData("'i', '[1,0]', 1.5", "*integer from 0*")]
