@@ -11,13 +11,6 @@ namespace DistDb.Tools.Backup;
 /// <summary>Runs an SQL script, such as the output of <c>.dump</c>, in a new local SQLite file.</summary>
 internal static class SqlImport
 {
-    private const int Insert = 18;
-    private const int Attach = 24;
-    private const int Detach = 25;
-    private const int Allow = 0;
-    private const int Deny = 1;
-    private const int Ignore = 2;
-
     /// <summary>Runs the script.</summary>
     /// <param name="path">The file to create.</param>
     /// <param name="extensions">The extensions whose tables and functions it may use.</param>
@@ -54,7 +47,7 @@ internal static class SqlImport
                 // Set before each statement, because the provider releases the callback.
                 _ = raw.sqlite3_set_authorizer(
                     connection.Handle,
-                    (object? _, int action, string? table, string? _, string? _, string? _) => Authorize(action, table),
+                    (object? _, int action, string? table, string? _, string? _, string? _) => Authorize((AuthorizerAction)action, table),
                     null
                 );
                 Run(connection.Handle!, Encoding.Latin1.GetBytes(statement.Text));
@@ -71,15 +64,15 @@ internal static class SqlImport
         }
     }
 
-    private static int Authorize(int action, string? table) =>
+    private static int Authorize(AuthorizerAction action, string? table) =>
         action switch
         {
             // The script must not access other files.
-            Attach or Detach => Deny,
+            AuthorizerAction.Attach or AuthorizerAction.Detach => raw.SQLITE_DENY,
 
             // The node has no use for these rows, and they can violate their key (findings/libsql-vacuum-duplicates-key.sh).
-            Insert when table == VectorImport.GraphSettings => Ignore,
-            _ => Allow,
+            AuthorizerAction.Insert when table == VectorImport.GraphSettings => raw.SQLITE_IGNORE,
+            _ => raw.SQLITE_OK,
         };
 
     private static void Run(sqlite3 database, byte[] sql)
