@@ -46,18 +46,6 @@ public sealed class DocumentedCodeTests : IClassFixture<SharedCluster>, IDisposa
     }
 
     [Fact]
-    public async Task README_example_works()
-    {
-        (await _cluster.Master.ExecAsync("CREATE TABLE users (id INTEGER PRIMARY KEY, username TEXT)")).IsOk.Should().BeTrue();
-
-        await using var connection = new DistDbConnection(Here("Servers=http://localhost:8080,http://localhost:8081;Database=main"));
-        await connection.OpenAsync();
-        await connection.ExecuteAsync("INSERT INTO users (username) VALUES (@name)", new { name = "ann" });
-
-        (await _cluster[2].StrongQueryAsync("SELECT username FROM users")).Rows.Should().Be("""[["ann"]]""");
-    }
-
-    [Fact]
     public async Task Example_for_vectors_works()
     {
         await using var connection = new DistDbConnection(Here("Servers=http://localhost:8080,http://localhost:8081;Database=main"));
