@@ -37,6 +37,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// </summary>
     public bool IsDescribing { get; set; }
 
+    /// <summary>Whether this is the connection of a database's writer.</summary>
+    public bool IsForWrites => forWrites;
+
     /// <summary>Whether the current statement belongs to a write, so that its result must be the same on every replica.</summary>
     public bool IsInWrite => forWrites && !IsDescribing;
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
@@ -10,7 +9,7 @@ namespace DistDb.Node.Database.Statements;
 /// names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads of the process, so
 /// it cannot be seeded for one statement. Here the numbers continue with 5.
 /// </summary>
-internal static partial class RandomColumnNames
+internal static class RandomColumnNames
 {
     private const int RegularNumberMax = 4;
 
@@ -26,7 +25,7 @@ internal static partial class RandomColumnNames
     public static bool Replace(Connection connection, string table, bool isTemporary, string sql)
     {
         var columns = connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1)", table);
-        var random = columns.Zip(Renumber(connection, columns, table, sql)).Where(names => names.First != names.Second).ToList();
+        var random = columns.Zip(Renumber(connection, columns, sql, table)).Where(names => names.First != names.Second).ToList();
         foreach (var (column, name) in random)
         {
             connection.EditSchema(
@@ -48,34 +47,56 @@ internal static partial class RandomColumnNames
         result.Rows is { } rows && MayBeAmong(rows.Columns)
             ? result with
             {
-                Rows = rows with { Columns = Renumber(connection, rows.Columns, newTable: null, sql) },
+                Rows = rows with { Columns = Renumber(connection, rows.Columns, sql) },
             }
             : result;
 
-    private static string[] Renumber(Connection connection, IReadOnlyList<string> columns, string? newTable, string sql)
+    /// <summary>Returns a statement's names without random ones. A reader keeps them, because nothing stores its results.</summary>
+    /// <param name="newTable">The table that it has created, if the columns are those of that table.</param>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public static string[] Renumber(Connection connection, IReadOnlyList<string> columns, string sql, string? newTable = null)
     {
-        if (!MayBeAmong(columns))
+        if (!connection.Authorizer.IsForWrites || !MayBeAmong(columns))
         {
             return [.. columns];
         }
 
         // A name that a client has chosen, such as "port:80", is in its statement or in the definition of its source.
-        var definitions = connection.ReadTexts(ListOtherDefinitions, newTable is null ? [] : [newTable]);
-        var chosen = definitions.Append(sql).SelectMany(text => Number().Matches(text)).Select(match => match.Value).ToHashSet();
-        var names = columns.ToHashSet(StringComparer.OrdinalIgnoreCase);
-        var numbers = Enumerable.Range(RegularNumberMax + 1, 2 * columns.Count);
-        return [.. columns.Select(column => IsRandom(column) ? numbers.Select(n => WithNumber(column, n)).First(names.Add) : column)];
+        var random = columns.Select(FindHighNumber).OfType<string>().ToHashSet();
+        foreach (var text in connection.ReadTexts(ListOtherDefinitions, newTable is null ? [] : [newTable]).Append(sql))
+        {
+            for (var colon = text.IndexOf(':', 0); colon >= 0; colon = text.IndexOf(':', colon + 1))
+            {
+                var after = colon + 1;
+                while (after < text.Length && char.IsAsciiDigit(text[after]))
+                {
+                    after++;
+                }
 
-        bool IsRandom(string column) => FindHighNumber(column) is { } suffix && !chosen.Contains(suffix);
+                random.GetAlternateLookup<ReadOnlySpan<char>>().Remove(text.AsSpan(colon..after));
+            }
+        }
+
+        var names = columns.ToHashSet(StringComparer.OrdinalIgnoreCase);
+        Dictionary<string, int> lastNumbers = new(StringComparer.OrdinalIgnoreCase);
+        return [.. columns.Select(name => FindHighNumber(name) is { } end && random.Contains(end) ? Next(name[..^end.Length]) : name)];
+
+        string Next(string stem)
+        {
+            string name;
+            do
+            {
+                lastNumbers[stem] = lastNumbers.GetValueOrDefault(stem, RegularNumberMax) + 1;
+                name = string.Create(CultureInfo.InvariantCulture, $"{stem}:{lastNumbers[stem]}");
+            } while (!names.Add(name));
+            return name;
+        }
     }
 
     /// <summary>
     /// Whether a result may have such names. The regular ones need not be there: a query can select one table of a join in parentheses.
     /// </summary>
     private static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
-
-    [GeneratedRegex(":[0-9]+")]
-    private static partial Regex Number();
 
     /// <summary>The end of a name, such as <c>:80</c>, if that is a number beyond the regular ones; otherwise null.</summary>
     private static string? FindHighNumber(string column) =>
@@ -84,7 +105,4 @@ internal static partial class RandomColumnNames
         && number > RegularNumberMax
             ? column[colon..]
             : null;
-
-    private static string WithNumber(string column, int number) =>
-        string.Create(CultureInfo.InvariantCulture, $"{column.AsSpan(0, column.LastIndexOf(':'))}:{number}");
 }

@@ -98,7 +98,13 @@ internal sealed class StatementExecutor(
         connection.Limit.Set(options.BusyTimeout, CancellationToken.None, options);
         var description = cache.TryGet(sql, out var prepared, out failure) ? StatementDescription.Of(prepared) : null;
         connection.Limit.Clear();
-        return description;
+        if (description is null)
+        {
+            return null;
+        }
+
+        var names = RandomColumnNames.Renumber(connection, [.. description.Columns.Select(c => c.Name)], sql);
+        return description with { Columns = [.. names.Zip(description.Columns.Select(c => c.Declared))] };
     }
 
     /// <summary>Removes the limits, for statements that have succeeded before.</summary>

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support.Sql;
 
@@ -100,6 +101,35 @@ public sealed class ConnectionStateTests : IDisposable
 
         _database.Execute(write).Should().BeOfType<WriteOutcome.Succeeded>().Which.Results[0].Rows!.Columns.Should().EndWith("id:6");
         Step("SELECT * FROM v").Result!.Rows!.Columns.Should().EndWith("id:6");
+    }
+
+    [Fact]
+    public void Descriptions_have_the_same_names_as_results()
+    {
+        const string Query = $"SELECT * FROM ({SevenIds})";
+        _database.Do("CREATE TABLE a AS SELECT 1 AS id");
+
+        Transaction($"PRAGMA result_info('{Query}')").Results[0].Rows!.Rows[^1][0].Text.Should().Be("id:6");
+        Step($"PRAGMA result_info('{Query}')").Result!.Rows!.Rows[^1][0].Text.Should().Be("id:6");
+        var step = _database.Writer.Describe(_transaction, TestDatabase.Sql(Query), new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
+        StatementDescription.From(step.Result!).Columns[^1].Name.Should().Be("id:6");
+    }
+
+    [Fact]
+    public void Renumbering_needs_little_memory()
+    {
+        var withChosenNames = Measure(i => $"a{i}");
+
+        Measure(_ => "a").Should().BeLessThan(withChosenNames + (5 << 20));
+
+        long Measure(Func<int, string> name)
+        {
+            var columns = string.Join(", ", Enumerable.Range(0, 2000).Select(i => $"1 {name(i)}"));
+            var sql = $"SELECT * FROM (SELECT {columns}) /* {string.Concat(Enumerable.Repeat(":1", 200_000))} */";
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            Step(sql).Result!.Rows!.Columns[^1].Should().EndWith("1999");
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
     }
 
     [Theory]
