@@ -7,8 +7,9 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 
 const [major, minor] = process.versions.node.split('.').map(Number)
-if (major < 20 || (major === 20 && minor < 19)) {
-  console.log(`Skipping the web console: building it requires Node.js 20.19 or newer, but this is ${process.versions.node}.`)
+// In other versions, npm silently omits the bundler's native part, and the whole build would fail.
+if (!(major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19))) {
+  console.log(`Skipping the web console: building it requires Node.js 20.19, 22.12 or newer, but this is ${process.versions.node}.`)
   process.exit(3)
 }
 
