@@ -113,9 +113,6 @@ public sealed partial class OriginalDesignTests(QuickStartCluster cluster, Opera
         foreach (Match request in requests)
         {
             var node = request.Groups["node"].Value[0] - '0';
-
-            // While a person types the next command, its node catches up.
-            await cluster.ReadAsync(node, "SELECT 1");
             await cluster.ShouldAcceptAsync(node, request.Groups["json"].Value);
         }
 
