@@ -58,6 +58,7 @@ test_tenants() {
   helm install two "$chart" --set secretName=tenants-two >/dev/null
   wait_for_releases
   target=http://$(address_of two):8080
+  token_of tenants-two >"$work/target-token"
   mkdir "$first"
   cp samples/tenants/migrations/0001_* "$first"
   tool one shell -c "CREATE DATABASE shop" >/dev/null
@@ -83,11 +84,11 @@ test_tenants() {
     step "moving shop $shop while a pod is killed"
     wait_for_releases
     wait_for_orders
-    tool one move "shop_$shop" --to "$target" >>"$work/tenants.log" 2>&1 &
+    tool one move "shop_$shop" --to "$target" --to-token-file "$work/target-token" >>"$work/tenants.log" 2>&1 &
     moving=$!
     sleep "0.$shop"
     if ((shop % 2)); then kill_pod "two-$((shop / 2))"; else kill_pod "one-$((shop / 2))"; fi
-    wait "$moving" || wait_until tool one move "shop_$shop" --to "$target"
+    wait "$moving" || wait_until tool one move "shop_$shop" --to "$target" --to-token-file "$work/target-token"
   done
 
   wait_for_releases
