@@ -25,6 +25,7 @@ internal sealed class EventLoop
     private readonly PriorityQueue<Event, (TimeSpan At, long Order)> _queue = new();
     private readonly Stack<Carrier> _idle = [];
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _lastEventEnded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _order;
     private long _eventCount;
 
@@ -53,6 +54,10 @@ internal sealed class EventLoop
         loop._queue.Enqueue(new() { Action = () => _ = loop.RunMainAsync(main) }, default);
         new Carrier(loop).Continue(next: null);
         await loop.WatchAsync();
+
+        // The event that has failed the run goes on, and could create files while the caller deletes them. It may also hang.
+        var lastEvent = loop._lastEventEnded.Task.WaitAsync(TimeSpan.FromSeconds(BlockedSecondsMax));
+        await lastEvent.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await loop._ended.Task;
     }
 
@@ -192,6 +197,7 @@ internal sealed class EventLoop
             idle.Continue(next: null);
         }
 
+        _lastEventEnded.TrySetResult();
         return null;
     }
 
