@@ -5,9 +5,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Replaces random column names before the writer stores or returns them. In a subquery, view or <c>CREATE TABLE ... AS</c>, SQLite calls columns with equal
-/// names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads of the process, so
-/// it cannot be seeded for one statement. Here the numbers continue with 5.
+/// Replaces random column names before the writer stores or returns them. In a subquery, view or <c>CREATE TABLE ... AS</c>, SQLite calls
+/// columns with equal names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads
+/// of the process, so it cannot be seeded for one statement. Here the numbers continue with 5.
 /// </summary>
 internal static class RandomColumnNames
 {
@@ -38,8 +38,8 @@ internal static class RandomColumnNames
     }
 
     /// <summary>
-    /// Renames such columns in a result. All replicas may store it for an idempotency key. And a view keeps its names in each connection, so
-    /// a client's later write that used one would succeed only on this node.
+    /// Renames such columns in a result. All replicas may store it for an idempotency key. And a view keeps its names in each connection,
+    /// so a client's later write that used one would succeed only on this node.
     /// </summary>
     /// <param name="sql">The statement that has just returned it.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
