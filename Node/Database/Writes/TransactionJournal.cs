@@ -111,7 +111,8 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
     {
         var (isRead, executed) = (kind == InteractiveStatementKind.Read, Prepare(statement));
         var tellsNothing = outcome.Failure is { } failure && !SeenResult.DependsOnData(failure);
-        if (!isRead || !(isFinal || tellsNothing))
+        var isStep = !isRead || !(isFinal || tellsNothing);
+        if (isStep)
         {
             var digest = tellsNothing ? default(UInt128?) : DigestOf(outcome.Result, outcome.Failure, kind);
             Add(new(statement, NextOrdinals, digest, isRead, outcome.Failure is not null, Continues(statement)));
@@ -129,8 +130,12 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
             Effect = new(Effect.RowsAffected + (result?.RowsAffected ?? 0), lastInsertId);
         }
 
-        var told = outcome.Result?.Counters ?? outcome.Failure?.Counters;
-        (_shownRowid, _rowid) = ((told ?? statement.Counters)?.LastInsertRowid, (told ?? executed.Counters)?.LastInsertRowid);
+        // Only steps are repeated. If another read brought its own rowid, a step that continued it would then get that of the step before.
+        if (isStep || Continues(statement))
+        {
+            var told = outcome.Result?.Counters ?? outcome.Failure?.Counters;
+            (_shownRowid, _rowid) = ((told ?? statement.Counters)?.LastInsertRowid, (told ?? executed.Counters)?.LastInsertRowid);
+        }
     }
 
     /// <summary>The digest of what the client learns from a statement.</summary>

@@ -174,9 +174,7 @@ internal sealed class TransactionSavepoint(
     {
         statements.SetLimits(limit, rights.ResultBytesMax, rights);
         List<Statement> logged = new(transaction.Statements.Count);
-
-        // The first step may continue a refused read, which is not repeated.
-        var rowid = transaction.Steps is [var first, ..] ? first.Statement.Counters?.LastInsertRowid : null;
+        long? rowid = null;
         foreach (var step in transaction.Steps)
         {
             var statement = step.ContinuesRowid ? InteractiveStep.WithRowid(step.Statement, rowid) : step.Statement;
