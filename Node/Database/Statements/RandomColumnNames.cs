@@ -44,12 +44,10 @@ internal static class RandomColumnNames
     /// <param name="sql">The statement that has just returned it.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static StatementResult Replace(Connection connection, StatementResult result, string sql) =>
-        result.Rows is { } rows && MayBeAmong(rows.Columns)
-            ? result with
-            {
-                Rows = rows with { Columns = Renumber(connection, rows.Columns, sql) },
-            }
-            : result;
+        result.Rows is not { } rows ? result
+        : MayBeAmong(rows.Columns) ? result with { Rows = rows with { Columns = Renumber(connection, rows.Columns, sql) } }
+        : Pragma.Parse(sql) is { Name: "table_info" or "table_xinfo" } ? result with { Rows = RenumberListed(connection, rows) }
+        : result;
 
     /// <summary>Returns a statement's names without random ones. A reader keeps them, because nothing stores its results.</summary>
     /// <param name="newTable">The table that it has created, if the columns are those of that table.</param>
@@ -91,6 +89,13 @@ internal static class RandomColumnNames
             } while (!names.Add(name));
             return name;
         }
+    }
+
+    /// <summary>Each row of <c>PRAGMA table_info</c> begins with the position and the name of a column.</summary>
+    private static RowSet RenumberListed(Connection connection, RowSet columns)
+    {
+        var names = Renumber(connection, [.. columns.Rows.Select(row => row[1].Text)], sql: "");
+        return columns with { Rows = [.. columns.Rows.Zip(names, SqlValue[] (row, name) => [row[0], SqlValue.From(name), .. row[2..]])] };
     }
 
     /// <summary>

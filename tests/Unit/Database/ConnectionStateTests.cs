@@ -107,6 +107,17 @@ public sealed class ConnectionStateTests : IDisposable
         Step("SELECT * FROM v").Result!.Rows!.Columns.Should().EndWith("id:6");
     }
 
+    [Theory]
+    [InlineData("PRAGMA table_info(v)")]
+    [InlineData("pragma main.TABLE_XINFO = 'v'")]
+    public void Listed_columns_of_a_view_have_no_random_names(string sql)
+    {
+        _database.Do("CREATE TABLE a AS SELECT 1 AS id", $"CREATE VIEW v AS {SevenIds}, (SELECT 1 AS [port:80])");
+
+        Transaction(sql).Results[0].Rows!.Rows.Select(row => row[1].Text).Should().EndWith(["id:5", "id:6", "port:80"]);
+        Step(sql).Result!.Rows!.Rows.Select(row => row[1].Text).Should().EndWith(["id:5", "id:6", "port:80"]);
+    }
+
     [Fact]
     public void Descriptions_have_the_same_names_as_results()
     {
