@@ -10,6 +10,7 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Query;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Commands;
+using DistDb.Node.Replication;
 using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Routing;
 
@@ -22,6 +23,10 @@ public sealed partial class OpenApiTests
     private static readonly string[] _webServersCodes = ["not_found", "method_not_allowed"];
 
     private readonly JsonElement _document = Read();
+
+    [Fact]
+    public void Document_has_the_current_version() =>
+        _document.GetProperty("info").GetProperty("version").GetString().Should().Be(BuildVersion.Current);
 
     [Fact]
     public async Task Documented_routes_match_the_actual_routes()
