@@ -150,6 +150,9 @@ internal sealed class DatabaseSet : IDisposable
     public bool IsDroppedAfter(string name, long index) =>
         CreationOf(name) is { } created ? created > index : PositionOf(DatabaseName.Cluster) > index && IsOpen && !_list.HasFile(name);
 
+    /// <inheritdoc cref="DatabaseList.HasFile"/>
+    public bool HasFile(string name) => _list.HasFile(name);
+
     /// <summary>
     /// Why clients cannot write to a database, as a sentence; null if they can, or if the database is not open. Thread safe.
     /// </summary>

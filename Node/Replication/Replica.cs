@@ -137,7 +137,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var checkpoints = new CheckpointSchedule(
                 options.Log,
                 changedMax: 2 * Databases.Options.OpenDatabasesMax,
-                name => name == DatabaseName.Cluster || Databases.Names.Contains(name),
+                Databases.HasFile,
                 Log.Disk,
                 time
             );
