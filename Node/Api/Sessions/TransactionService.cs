@@ -134,6 +134,7 @@ internal sealed class TransactionService(
             }
             else if (failed is null)
             {
+                RejectBeginAndEnd(steps);
                 (kept.Counters, transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
                 failed = await ExecuteAsync(kept, steps, results, memory, cancellation) ?? await EndAsync(kept, steps, access);
             }
@@ -185,6 +186,24 @@ internal sealed class TransactionService(
         return refusal is null ? null : new(StateOf(transaction), refusal);
     }
 
+    /// <summary>Checks all statements before the first one runs, because this error carries neither results nor counters.</summary>
+    private static void RejectBeginAndEnd(TransactionSteps steps)
+    {
+        foreach (var (i, statement) in steps.Statements.Index())
+        {
+            if (
+                TransactionControl.Parse(statement.Sql)?.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback
+            )
+            {
+                throw new RequestRejectedException(
+                    FailureCode.BadRequest,
+                    $"Statement {i} begins or ends a transaction. No statement of this request was executed; use \"commit\": true or "
+                        + "\"rollback\": true instead."
+                );
+            }
+        }
+    }
+
     private static bool IsWorthRepeating(Failure failure) =>
         failure.Code
             is FailureCode.NotMaster
@@ -206,19 +225,6 @@ internal sealed class TransactionService(
         var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
         foreach (var statement in steps.Statements)
         {
-            if (
-                TransactionControl.Parse(statement.Sql) is
-                { Verb: TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback }
-            )
-            {
-                throw new RequestRejectedException(
-                    FailureCode.BadRequest,
-                    $"Statement {results.Count} begins or ends a transaction; use \"commit\": true or "
-                        + "\"rollback\": true instead. The previous statements were executed, and the transaction is "
-                        + "still open."
-                );
-            }
-
             var outcome = await transaction.RunAsync(statement with { Counters = kept.Counters }, limit, memory, cancellation);
             kept.Counters = outcome.Result?.Counters ?? outcome.Failure?.Counters ?? kept.Counters;
             if (outcome.Failure is { } failure)

@@ -182,9 +182,14 @@ public sealed class SessionCounterTests(SharedCluster shared) : IClassFixture<Sh
         (await StepAsync(Look)).Detail.Should().Contain("is unknown");
         (await StepAsync("INSERT INTO log VALUES (6, 0)")).IsOk.Should().BeTrue();
         (await StepAsync(Look)).Text.Should().Contain("[[3,1]]");
+        (await StepAsync("INSERT INTO log VALUES (7, 0)", "COMMIT")).Detail.Should().Contain("Statement 1 begins or ends");
+        (await StepAsync(Look)).Text.Should().Contain("[[3,1]]", "a rejected request changes nothing");
 
-        Task<Support.Answer> StepAsync(string query) =>
-            node.PostAsync($"/transactions/{begun.Json.GetProperty("id")}", $$"""{"statements":[{"query":"{{query}}"}]}""");
+        Task<Support.Answer> StepAsync(params string[] queries) =>
+            node.PostAsync(
+                $"/transactions/{begun.Json.GetProperty("id")}",
+                JsonSerializer.Serialize(new { statements = queries.Select(query => new { query }) })
+            );
     }
 
     [Theory]
