@@ -16,9 +16,10 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
     private List<Statement> _statements = [];
     private int _readCount;
 
-    // The connection's last inserted rowid as the client knows it, and as the last execution has left it.
-    private long? _shownRowid;
+    // The last inserted rowid as the last execution has left it. Once a step has left a known one, the client's value is ignored: the row
+    // may have got another id since, and the old one may belong to another client's row.
     private long? _rowid;
+    private bool _ownsRowid;
 
     /// <summary>The error if the statements have a different effect when they are repeated on the same content.</summary>
     internal static Failure Irreproducible { get; } =
@@ -98,7 +99,7 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
         _readCount++;
     }
 
-    /// <summary>A client's next statement. If it carries the rowid that the client was told, it gets the current one instead.</summary>
+    /// <summary>A client's next statement, with the last inserted rowid that the earlier steps have left.</summary>
     internal Statement Prepare(Statement statement) => Continues(statement) ? InteractiveStep.WithRowid(statement, _rowid) : statement;
 
     /// <summary>Adds a client's statement after its first execution.</summary>
@@ -111,11 +112,15 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
     {
         var (isRead, executed) = (kind == InteractiveStatementKind.Read, Prepare(statement));
         var tellsNothing = outcome.Failure is { } failure && !SeenResult.DependsOnData(failure);
-        var isStep = !isRead || !(isFinal || tellsNothing);
-        if (isStep)
+        if (!isRead || !(isFinal || tellsNothing))
         {
             var digest = tellsNothing ? default(UInt128?) : DigestOf(outcome.Result, outcome.Failure, kind);
             Add(new(statement, NextOrdinals, digest, isRead, outcome.Failure is not null, Continues(statement)));
+            if ((outcome.Result?.Counters ?? outcome.Failure?.Counters ?? executed.Counters) is { } counters)
+            {
+                _rowid = counters.LastInsertRowid;
+                _ownsRowid |= _rowid is not null;
+            }
         }
 
         if (isRead)
@@ -128,13 +133,6 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
             _statements.Add(outcome.Failure is null ? executed : TransactionContext.Failed);
             HasWritten |= result is not null;
             Effect = new(Effect.RowsAffected + (result?.RowsAffected ?? 0), lastInsertId);
-        }
-
-        // Only steps are repeated. If another read brought its own rowid, a step that continued it would then get that of the step before.
-        if (isStep || Continues(statement))
-        {
-            var told = outcome.Result?.Counters ?? outcome.Failure?.Counters;
-            (_shownRowid, _rowid) = ((told ?? statement.Counters)?.LastInsertRowid, (told ?? executed.Counters)?.LastInsertRowid);
         }
     }
 
@@ -186,7 +184,7 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
                 SqliteErrors.BusySnapshot
             );
 
-    private bool Continues(Statement statement) => _shownRowid is not null && statement.Counters?.LastInsertRowid == _shownRowid;
+    private bool Continues(Statement statement) => _ownsRowid && statement.Counters is not null;
 
     private void Add(InteractiveStep step)
     {

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
@@ -40,9 +41,10 @@ internal sealed class TransactionSavepoint(
     public StepOutcome Step(Statement statement, WriteRights rights, TimeSpan limit, bool isOnEntry)
     {
         var transaction = _current!;
-        var failure = Run(transaction.Prepare(statement), transaction.NextOrdinals, rights, limit, out var result, out var kind);
+        var executed = transaction.Prepare(statement);
+        var failure = Run(executed, transaction.NextOrdinals, rights, limit, out var result, out var kind);
         statements.RemoveLimits();
-        failure = failure is null ? null : failure with { Counters = connection.Counters.Values };
+        failure = failure is null ? null : failure with { Counters = CountersAfter(executed, failure) };
         if (isOnEntry && failure?.Code == FailureCode.Timeout)
         {
             Suspend();
@@ -140,6 +142,17 @@ internal sealed class TransactionSavepoint(
         }
     }
 
+    /// <summary>
+    /// SQLite keeps the last rowid of a failed statement. But one that has failed at a limit is not repeated, so it must not leave any.
+    /// </summary>
+    private SessionCounters? CountersAfter(Statement statement, Failure failure) =>
+        connection.Counters.Values is { } counters && !SeenResult.DependsOnData(failure)
+            ? counters with
+            {
+                LastInsertRowid = statement.Counters?.LastInsertRowid,
+            }
+            : connection.Counters.Values;
+
     /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
     private Failure? Repeat(TransactionJournal transaction, WriteRights rights)
     {
@@ -202,7 +215,7 @@ internal sealed class TransactionSavepoint(
                 return transaction.Conflict(step);
             }
 
-            rowid = connection.Counters.Values?.LastInsertRowid;
+            rowid = connection.Counters.Values is { } counters ? counters.LastInsertRowid : rowid;
             if (!step.IsRead)
             {
                 logged.Add(step.HasFailed ? TransactionContext.Failed : statement);

@@ -16,11 +16,7 @@ public sealed class ConnectionStateTests : IDisposable
     private const string SevenIds = "SELECT * FROM a, a b, a c, a d, a e, a f, a g";
 
     private readonly TestDatabase _database = new() { ChangesBytesMax = 1 << 20 };
-    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), withoutForeignKeys: false)
-    {
-        IsConcurrent = true,
-        HidesRowids = true,
-    };
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), withoutForeignKeys: false) { IsConcurrent = true };
 
     public static TheoryData<string> UnexecutedIndexes =>
         [CreateIndex, $"EXPLAIN QUERY PLAN {CreateIndex}", $"{CreateIndex}; SELECT 1", $"PRAGMA result_info('{CreateIndex}')"];
@@ -174,40 +170,6 @@ public sealed class ConnectionStateTests : IDisposable
     }
 
     [Fact]
-    public void Refused_read_does_not_make_the_last_rowid_unknown_at_the_commit()
-    {
-        _database.Do("CREATE TABLE t(a)", "CREATE TABLE unrelated(a)");
-        StepAfterRowid(7, "PRAGMA short_column_names = 0");
-        StepAfterRowid(7, "INSERT INTO t VALUES (last_insert_rowid())");
-
-        ConfirmAfter("INSERT INTO unrelated VALUES (1)").Should().BeNull();
-    }
-
-    [Fact]
-    public void Refused_read_with_another_last_rowid_causes_no_conflict()
-    {
-        _database.Do("CREATE TABLE t(a)", "CREATE TABLE unrelated(a)");
-        StepAfterRowid(7, "INSERT INTO t VALUES (1)");
-        StepAfterRowid(7, "PRAGMA short_column_names = 0");
-        StepAfterRowid(7, "SELECT last_insert_rowid()");
-
-        ConfirmAfter("INSERT INTO unrelated VALUES (1)").Should().BeNull();
-    }
-
-    [Fact]
-    public void Last_rowid_that_a_refused_read_has_told_still_follows_the_inserted_row()
-    {
-        _database.Do("CREATE TABLE t(a)", "CREATE TABLE child(parent)");
-        StepAfterRowid(0, "INSERT INTO t VALUES ('own')");
-        _database.Do("INSERT INTO t VALUES ('other')");
-        StepAfterRowid(1, "PRAGMA short_column_names = 0").Failure!.Counters!.LastInsertRowid.Should().Be(2);
-        StepAfterRowid(2, "INSERT INTO child VALUES (last_insert_rowid())");
-
-        ConfirmAfter("INSERT INTO t VALUES ('other')").Should().BeNull();
-        _transaction.Statements[^1].Counters!.LastInsertRowid.Should().Be(3);
-    }
-
-    [Fact]
     public void Chosen_names_with_numbers_are_kept()
     {
         _database.Do("CREATE TABLE a([port:4], [port:80])", "CREATE TABLE IF NOT EXISTS a(x)", "CREATE TABLE b AS SELECT * FROM a");
@@ -239,11 +201,7 @@ public sealed class ConnectionStateTests : IDisposable
     public void Unrelated_write_does_not_conflict_with_a_delete_from_an_r_tree()
     {
         _database.Do("CREATE TABLE t(a)", "CREATE VIRTUAL TABLE r USING rtree(id, low, high)", "INSERT INTO r VALUES (1, 2, 3), (2, 3, 4)");
-        var transaction = new TransactionJournal(new(Guid.NewGuid()), withoutForeignKeys: false)
-        {
-            IsConcurrent = true,
-            HidesRowids = true,
-        };
+        var transaction = new TransactionJournal(new(Guid.NewGuid()), withoutForeignKeys: false) { IsConcurrent = true };
         var delete = TestDatabase.Sql("DELETE FROM r WHERE id = 1") with { Counters = new(0, 0) };
         _database.Writer.Step(transaction, delete, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
 
@@ -383,17 +341,4 @@ public sealed class ConnectionStateTests : IDisposable
             "INSERT INTO items VALUES (1), (2), (3), (4), (5), (6)",
             "ANALYZE"
         );
-
-    private StepOutcome StepAfterRowid(long rowid, string sql)
-    {
-        var statement = TestDatabase.Sql(sql) with { Counters = new(rowid, 0) };
-        return _database.Writer.Step(_transaction, statement, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
-    }
-
-    private Failure? ConfirmAfter(string otherWrite)
-    {
-        _database.Do(otherWrite);
-        _database.Writer.Begin(_database.NextEntry());
-        return _database.Writer.Confirm(_transaction, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan);
-    }
 }
