@@ -132,8 +132,9 @@ internal sealed class TransactionService(
             {
                 transaction.KeepAlive();
             }
-            else if (failed is null)
+            else if (failed is null && transaction.Stage is not Committed)
             {
+                // A repeated commit must not get here: it has the rowid from before the first one, which may be that of another row.
                 RejectBeginAndEnd(steps);
                 (kept.Counters, transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
                 failed = await ExecuteAsync(kept, steps, results, memory, cancellation) ?? await EndAsync(kept, steps, access);
@@ -257,7 +258,7 @@ internal sealed class TransactionService(
             transaction.Dispose();
         }
 
-        if (!steps.EndsWithCommit || transaction.Stage is Committed)
+        if (!steps.EndsWithCommit)
         {
             return null;
         }

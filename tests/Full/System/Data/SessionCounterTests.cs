@@ -192,6 +192,26 @@ public sealed class SessionCounterTests(SharedCluster shared) : IClassFixture<Sh
             );
     }
 
+    [Fact]
+    public async Task Repeated_commit_has_the_final_rowid_too()
+    {
+        var (node, database) = (shared.Cluster[1], await CreateAsync("repeated", "CREATE TABLE t (a)"));
+        var begun = await node.PostAsync(
+            "/transactions",
+            $$"""{"database":"{{database}}","mode":"concurrent","statements":[{"query":"INSERT INTO t VALUES ('own')"}]}"""
+        );
+        await node.PostAsync($$"""{"command":"exec","database":"{{database}}","query":"INSERT INTO t VALUES ('other')"}""");
+
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            var commit = await node.PostAsync(
+                $"/transactions/{begun.Json.GetProperty("id")}",
+                """{"commit":true,"counters":{"last_insert_rowid":1,"changes":1}}"""
+            );
+            commit.Json.GetProperty("counters").GetRawText().Should().Be("""{"last_insert_rowid":2,"changes":1}""");
+        }
+    }
+
     [Theory]
     [InlineData("1")]
     [InlineData("""{"changes":-1}""")]
