@@ -54,6 +54,7 @@ internal sealed class Simulation
             new StockWorkload(cluster, databases[2]),
             new ConflictWorkload(cluster),
             new TurnWorkload(cluster),
+            new RowidWorkload(cluster, databases[0]),
         ];
         _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
     }

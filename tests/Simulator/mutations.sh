@@ -87,6 +87,7 @@ mutate borrower-has-own-seed $turns/BorrowedTurn.cs 'grant.Context' 'grant.Conte
 mutate turn-not-compared Database/Writes/TransactionSavepoint.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
 
 # Broken rules where two features meet.
+mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'
 mutate violations-not-reset Database/Writes/WriteExecutor.cs 'connection.ResetForeignKeyViolations();' ''
 mutate offline-ignores-schema Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' 'false'
 mutate offline-ignores-results Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' \
