@@ -201,7 +201,11 @@ public sealed class ConnectionStateTests : IDisposable
     public void Unrelated_write_does_not_conflict_with_a_delete_from_an_r_tree()
     {
         _database.Do("CREATE TABLE t(a)", "CREATE VIRTUAL TABLE r USING rtree(id, low, high)", "INSERT INTO r VALUES (1, 2, 3), (2, 3, 4)");
-        var transaction = new TransactionJournal(new(Guid.NewGuid()), withoutForeignKeys: false) { IsConcurrent = true };
+        var transaction = new TransactionJournal(new(Guid.NewGuid()), withoutForeignKeys: false)
+        {
+            IsConcurrent = true,
+            HidesRowids = true,
+        };
         var delete = TestDatabase.Sql("DELETE FROM r WHERE id = 1") with { Counters = new(0, 0) };
         _database.Writer.Step(transaction, delete, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
 
