@@ -3,7 +3,8 @@
 # Usage: run-cluster.sh <n> [--base-port PORT] [--data FOLDER] [--fresh] [--tls] [-- COMMAND...]
 # This script must run with the bash 3.2 and the BSD tools of macOS.
 set -euo pipefail
-root=$(cd "$(dirname "$0")" && pwd)
+# Without symbolic links: with two paths for one folder, the build misses the packages of referenced projects.
+root=$(cd "$(dirname "$0")" && pwd -P)
 
 fail() {
   echo "run-cluster.sh: $1" >&2

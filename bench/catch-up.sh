@@ -3,6 +3,6 @@
 # Options: see --help. Example: bench/catch-up.sh --databases 20
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 . "$root/bench/build.sh"
 "${bench[@]}" catch-up "$@"

@@ -9,7 +9,7 @@
 # The JSON API compared with that of an earlier commit, which is built once into artifacts/baseline/: bench/compare.sh --baseline [COMMIT]
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 
 # The JSON API lost speed in steps that were too small to notice, so the default does not move with the project.
 default_baseline=d0988f93

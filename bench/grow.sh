@@ -4,6 +4,6 @@
 # Options: see --help. Example: bench/grow.sh --only rows --rows 10000,1000000
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 . "$root/bench/build.sh"
 "${bench[@]}" grow "$@"

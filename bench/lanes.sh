@@ -3,6 +3,6 @@
 # Options: see --help. Example: bench/lanes.sh --megabytes 300
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 . "$root/bench/build.sh"
 "${bench[@]}" lanes "$@"

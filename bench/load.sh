@@ -3,7 +3,7 @@
 # Example: bench/load.sh --seconds 10 --clients 1,64 --operations write,read
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 . "$root/tests/Support/free-port.sh"
 . "$root/bench/build.sh"
 

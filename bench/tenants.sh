@@ -3,6 +3,6 @@
 # Options: see --help. Example: bench/tenants.sh --baseline ../previous/distdb --databases 200 --only join
 set -euo pipefail
 
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 . "$root/bench/build.sh"
 "${bench[@]}" tenants "$@"

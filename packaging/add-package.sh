@@ -2,7 +2,7 @@
 # Builds NuGet packages of DistDb, and adds them to a project. They are stored in "distdb-packages" beside its solution, or else beside it.
 # Usage: packaging/add-package.sh PROJECT PACKAGE...     for example: packaging/add-package.sh ../MyProject DistDb.Data
 set -euo pipefail
-root=$(cd "$(dirname "$0")/.." && pwd)
+root=$(cd "$(dirname "$0")/.." && pwd -P)
 
 fail() {
   echo "packaging/add-package.sh: $1" >&2

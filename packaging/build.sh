@@ -8,7 +8,7 @@
 #                an archive with a program that does not need .NET. For this machine's Linux, it is a native executable, which is also
 #                packaged for Debian. For other systems, and without clang or gcc, it contains the .NET runtime.
 set -euo pipefail
-root=$(cd "$(dirname "$0")/.." && pwd)
+root=$(cd "$(dirname "$0")/.." && pwd -P)
 
 usage() {
   sed -nE '/^# Usage/,/^set /s/^# //p' "$root/packaging/build.sh"

@@ -4,7 +4,7 @@
 set -euo pipefail
 . "$(dirname "$0")/../../Support/free-port.sh"
 . "$(dirname "$0")/../../Support/need.sh"
-root=$(cd "$(dirname "$0")/../../.." && pwd)
+root=$(cd "$(dirname "$0")/../../.." && pwd -P)
 need unzip=unzip
 
 work=$(mktemp -d)

@@ -9,6 +9,9 @@ need curl=curl
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+# The scripts must also work behind a symbolic link, such as /tmp on macOS.
+ln -s "$PWD" "$work/clone"
+cd "$work/clone"
 # A separate cache, because the user's may contain an older build with the same version.
 echo "<configuration><config><add key=\"globalPackagesFolder\" value=\"$work/cache\" /></config></configuration>" >"$work/nuget.config"
 
