@@ -224,6 +224,29 @@ internal sealed class ProcessCluster : IAsyncDisposable
             (await Master.StatusAsync())?.GetProperty("archived_index").GetInt64() >= index
         );
 
+    /// <summary>
+    /// Writes, and waits until every running node has deleted the first write from its log, so that a node which is down needs a snapshot.
+    /// Writing more than <c>--log-tail</c> is not enough: the log is truncated a moment later, and is kept if the node is back by then.
+    /// </summary>
+    /// <param name="count">The number of writes; more than twice <c>--log-tail</c>, so that a checkpoint follows a whole tail.</param>
+    /// <param name="write">Commits the write with a number, from 0.</param>
+    public async Task WriteBeyondLogTailAsync(int count, Func<int, Task> write)
+    {
+        await write(0);
+        var missed = Seen.Index!.Value;
+        for (var i = 1; i < count; i++)
+        {
+            await write(i);
+        }
+
+        foreach (var node in Nodes.Where(node => node.IsRunning))
+        {
+            await WaitUntilAsync($"node {node.Id} has deleted entry {missed}", async () =>
+                (await node.StatusAsync())?.GetProperty("first_log_index").GetInt64() > missed
+            );
+        }
+    }
+
     /// <summary>Restarts a node and waits until it is ready.</summary>
     public async Task RestartAsync(ProcessNode node)
     {

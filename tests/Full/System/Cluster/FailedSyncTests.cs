@@ -142,10 +142,9 @@ public sealed class FailedSyncTests : IAsyncLifetime
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
         await cluster[2].StopAsync();
-        for (var i = 0; i < 50; i++)
-        {
-            (await cluster.Master.ExecAsync($"CREATE TABLE t{i} (a)")).IsOk.Should().BeTrue();
-        }
+        await cluster.WriteBeyondLogTailAsync(50, async i =>
+            (await cluster.Master.ExecAsync($"CREATE TABLE t{i} (a)")).IsOk.Should().BeTrue()
+        );
 
         Arm("*/node-2/snapshots/*/main.db");
         await cluster.RestartAsync(cluster[2]);

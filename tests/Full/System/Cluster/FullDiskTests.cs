@@ -229,10 +229,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     {
         await StartAsync([48, 48, 48], "--log-tail", "5");
         _cluster[2].Kill();
-        for (var i = 0; i < 28; i++)
-        {
-            await UntilDoneAsync(_cluster.Master, Insert(1));
-        }
+        await _cluster.WriteBeyondLogTailAsync(28, _ => UntilDoneAsync(_cluster.Master, Insert(1)));
 
         _disks[2].Resize(24 << 10);
         _cluster[2].Start();

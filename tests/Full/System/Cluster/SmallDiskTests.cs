@@ -59,10 +59,7 @@ public sealed class SmallDiskTests
         await cluster.WaitUntilReadyAsync();
         (await cluster.Master.ExecAsync("CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)")).Status.Should().Be(200);
         node.Kill();
-        for (var id = 0; id < 100; id++)
-        {
-            await WriteAsync(cluster, id, $"INSERT INTO t VALUES ({id}, randomblob(50000))");
-        }
+        await cluster.WriteBeyondLogTailAsync(100, id => WriteAsync(cluster, id, $"INSERT INTO t VALUES ({id}, randomblob(50000))"));
 
         node.Start();
         await cluster.WaitUntilAsync("it says so", () => node.Current().Contains("A snapshot cannot be stored", StringComparison.Ordinal));

@@ -12,7 +12,7 @@ public sealed class SnapshotTests(ITestOutputHelper output)
         (await cluster.Master.ExecAsync("CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)")).Status.Should().Be(200);
         var node = cluster.Nodes.First(n => n != cluster.Master);
         node.Kill();
-        await WriteAsync(cluster, 0, 100);
+        await cluster.WriteBeyondLogTailAsync(100, id => WriteAsync(cluster, id, 1));
 
         // Kill the node at a different moment each time: before, during and after the installation of the snapshot.
         for (var round = 1; round <= 8; round++)
@@ -41,7 +41,7 @@ public sealed class SnapshotTests(ITestOutputHelper output)
         (await cluster.Master.ExecAsync("CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)")).Status.Should().Be(200);
         var node = cluster.Nodes.First(n => n != cluster.Master);
         node.Kill();
-        await WriteAsync(cluster, 0, 200);
+        await cluster.WriteBeyondLogTailAsync(200, id => WriteAsync(cluster, id, 1));
         Directory.Delete(Path.GetDirectoryName(Path.GetDirectoryName(node.DatabasePath))!, recursive: true);
         node.Start();
         await cluster.WaitUntilReadyAsync();

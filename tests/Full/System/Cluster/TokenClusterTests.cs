@@ -55,13 +55,16 @@ public sealed class TokenClusterTests
         cluster[2].Kill();
         (await SendAsync(cluster[0], HttpMethod.Delete, "/tokens/before", null, Initial)).IsOk.Should().BeTrue();
         var after = await MakeAsync(cluster[0], Initial, """{"name":"after","role":"read"}""");
-        for (var i = 0; i < 120; i++)
-        {
-            (await PostAsync(cluster[0], Initial, """{"command":"exec","query":"INSERT INTO t VALUES (1)"}""")).IsOk.Should().BeTrue();
-        }
+        cluster[0].Authenticate(Initial);
+        cluster[1].Authenticate(Initial);
+        await cluster.WriteBeyondLogTailAsync(120, async _ =>
+            (await cluster[0].ExecAsync("INSERT INTO t VALUES (1)")).IsOk.Should().BeTrue()
+        );
+        cluster[0].Authenticate(null);
+        cluster[1].Authenticate(null);
 
-        cluster[2].Start();
-        await cluster.WaitUntilReadyAsync();
+        await cluster.RestartAsync(cluster[2]);
+        await Wait.ForAsync(() => cluster[2].Current().Should().Contain("Installed a snapshot"));
         await UntilStatusAsync(cluster, cluster[2], after, 200);
         await UntilStatusAsync(cluster, cluster[2], before, 401);
 
