@@ -239,10 +239,16 @@ internal sealed class ProcessCluster : IAsyncDisposable
             await write(i);
         }
 
+        await WaitUntilTruncatedAsync(missed);
+    }
+
+    /// <summary>Waits until every running node has deleted an entry from its log.</summary>
+    public async Task WaitUntilTruncatedAsync(long index)
+    {
         foreach (var node in Nodes.Where(node => node.IsRunning))
         {
-            await WaitUntilAsync($"node {node.Id} has deleted entry {missed}", async () =>
-                (await node.StatusAsync())?.GetProperty("first_log_index").GetInt64() > missed
+            await WaitUntilAsync($"node {node.Id} has deleted entry {index}", async () =>
+                (await node.StatusAsync())?.GetProperty("first_log_index").GetInt64() > index
             );
         }
     }

@@ -11,6 +11,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
         {
             await using var writers = await ClusterWriters.StartAsync(cluster, "join");
             await writers.WaitForTotalAsync(200);
+            await cluster.WaitUntilTruncatedAsync(1);
             var joined = cluster.Add(3, "--join", Base(cluster[2]));
             joined.Start();
             await cluster.WaitForMembersAsync("0 1 2 3");

@@ -21,16 +21,17 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     private readonly ConcurrentQueue<string> _acknowledged = [];
     private volatile bool _isDone;
 
+    /// <param name="isLeaderFirst">Whether the leader is replaced first, or last.</param>
+    /// <param name="needsSnapshots">Whether each node stays down until it needs a snapshot, at first from the other version.</param>
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task No_request_fails_during_an_upgrade_and_a_downgrade(bool isLeaderFirst)
+    [InlineData(true, true)]
+    [InlineData(false, false)]
+    public async Task No_request_fails_during_an_upgrade_and_a_downgrade(bool isLeaderFirst, bool needsSnapshots)
     {
         var previous = Environment.GetEnvironmentVariable("PREVIOUS_DISTDB") ?? throw Prerequisites.Missing("tests/run.sh upgrade");
 
-        // With a short log, restarted nodes also need snapshots from the other version.
         var settings =
-            $"--backup-to backups --backup-every 5s --archive archive --archive-every 1s{(isLeaderFirst ? " --log-tail 100" : "")}";
+            $"--backup-to backups --backup-every 5s --archive archive --archive-every 1s{(needsSnapshots ? " --log-tail 100" : "")}";
         await using var cluster = ProcessCluster.Create(2, _ => settings.Split(' '), _ => Tenant.Environment);
         foreach (var node in cluster.Nodes)
         {
@@ -92,10 +93,19 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
             {
                 (await cluster.Master.ExecAsync(NewWrite)).Text.Should().MatchRegex("no such function|only after the upgrade");
                 (await node.StopAsync()).Should().Be(0);
+                if (needsSnapshots)
+                {
+                    var status = await (await cluster.FindLeaderAsync()).StatusAsync();
+                    await cluster.WaitUntilTruncatedAsync(status!.Value.GetProperty("last_log_index").GetInt64() + 1);
+                }
+
                 node.Executable = executable;
                 node.Start(options);
                 await cluster.WaitUntilAsync($"node {node.Id} is ready", node.IsReadyAsync);
                 await ContinueAsync();
+                await Wait.ForAsync(() =>
+                    node.Current().Contains("Installed a snapshot", StringComparison.Ordinal).Should().Be(needsSnapshots)
+                );
             }
         }
 
