@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# smtp4dev 3.15.0 answers "250 Mail accepted" although its database has refused to store the mail. It only logs the exception, so the
-# sender does not try again. Here a trigger refuses one of two mails in a plain SQLite file.
-# Observed: "kept 250, refused 250, stored: kept"
+# smtp4dev 3.15.0 answers "250 Mail accepted" before it saves the mail, and reads the next command afterwards. If its database refuses the
+# mail, the sender has no reason to try again. Here each mail is accepted during another transaction on a plain SQLite file, and a trigger
+# then refuses the second one.
+# Observed: "kept 250 with 0 stored, next 250 with 1 stored; refused 250 with 1 stored, next disconnected with 1 stored"
 # Requires the .NET SDK 10 and Python 3.
 set -euo pipefail
 work=$(mktemp -d)
@@ -31,15 +32,24 @@ try:
     database = sqlite3.connect("mail.db", isolation_level=None)
     database.execute("CREATE TRIGGER refuse BEFORE INSERT ON Messages WHEN new.Subject = 'refused' BEGIN SELECT RAISE(ABORT, 'no'); END")
     client.helo()
-    observed = ""
+    count = lambda: database.execute("SELECT count(*) FROM Messages").fetchone()[0]
+    steps = []
     for subject in "kept", "refused":
         client.mail("a@example.com")
         client.rcpt("b@example.com")
+        database.execute("BEGIN IMMEDIATE")
         code, _ = client.data(f"Subject: {subject}\r\n\r\ntext")
-        observed += f"{subject} {code}, "
-    observed += "stored: " + database.execute("SELECT group_concat(Subject) FROM Messages").fetchone()[0]
+        accepted = f"{subject} {code} with {count()} stored"
+        database.execute("COMMIT")
+        try:
+            code, _ = client.noop()
+        except smtplib.SMTPServerDisconnected:
+            code = "disconnected"
+        steps.append(f"{accepted}, next {code} with {count()} stored")
+    observed = "; ".join(steps)
     print(observed)
-    assert observed == "kept 250, refused 250, stored: kept", "the behaviour has changed"
+    expected = "kept 250 with 0 stored, next 250 with 1 stored; refused 250 with 1 stored, next disconnected with 1 stored"
+    assert observed == expected, "the behaviour has changed"
 finally:
     server.kill()
     server.wait()

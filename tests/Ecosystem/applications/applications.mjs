@@ -25,15 +25,15 @@ const smtp4dev = folder => ({
     ...[`--urls=${url}`, `--smtpport=${port}`, '--imapport=0', '--pop3port=0', '--allowremoteconnections-', '--disableipv6'],
     ...[`--db=${file}`, `--baseappdatapath=${dirname(file)}`, '--messagestokeep=100000', '--sessionstokeep=100000'],
   ],
-  // Version 3.15.0 answers 250 even then: findings/smtp4dev-accepts-unsaved-mail.sh.
-  hiddenFailure: /TaskQueue action threw an unhandled exception(?:(?!\n\[)[^])*?\.ProcessMessage\(/g,
+  // Version 3.15.0 answers 250 before it saves the mail, so only its next reply acknowledges the item. If the save fails, it disconnects:
+  // findings/smtp4dev-accepts-unsaved-mail.sh.
   async add({ port }, item) {
     const socket = connect({ port, host: '127.0.0.1', signal: limit() });
-    const lines = ['HELO test', 'MAIL FROM:<a@example.com>', 'RCPT TO:<b@example.com>', 'DATA', `Subject: ${item}\r\n\r\ntext\r\n.`];
+    const lines = ['HELO test', 'MAIL FROM:<a@example.com>', 'RCPT TO:<b@example.com>', 'DATA', `Subject: ${item}\r\n\r\nhi\r\n.`, 'QUIT'];
     for await (const reply of createInterface(socket.on('error', () => socket.destroy()))) {
       if (lines.length === 0 || reply >= '4') {
-        socket.end('QUIT\r\n');
-        return reply.startsWith('250');
+        socket.end();
+        return reply.startsWith('221');
       }
 
       socket.write(`${lines.shift()}\r\n`);

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, openSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -98,15 +98,6 @@ async function run(title, clientCount, env, disturb) {
   await until('more items are stored', () => acknowledged().length >= before + itemCount);
   isOver = true;
   await Promise.all(clients);
-
-  // A request has failed if the application got an error for it, even if it has only logged that. Each such line accounts for one item.
-  if (application.hiddenFailure) {
-    const logs = instances.map((_, i) => readFileSync(join(folder, `instance-${i}`, 'log'), 'utf8')).join('');
-    const found = await application.find(instances[0], acknowledged());
-    const missing = requests.filter(request => request.isOk && !found.includes(request.name));
-    assert.ok(missing.length <= [...logs.matchAll(application.hiddenFailure)].length, 'Only items whose save has failed are missing.');
-    missing.forEach(request => (request.isOk = false));
-  }
 
   stored.push(...acknowledged());
   for (const instance of instances) {
