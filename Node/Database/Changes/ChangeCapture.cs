@@ -78,7 +78,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
     public void End() => Begin(keptBytesMax: 0);
 
     /// <summary>The following changes belong to this write.</summary>
-    /// <param name="isHashed">Whether its entry has the rules of <see cref="Commands.ProtocolVersion.RowHashes"/>.</param>
+    /// <param name="isHashed">Whether to compute its hash. Operations and open interactive transactions need none.</param>
     public void BeginWrite(int ordinal, string? key, bool isHashed)
     {
         (_hasher, _fault) = (isHashed ? new(connection) : null, 0);
@@ -377,8 +377,7 @@ internal sealed unsafe class ChangeCapture(Connection connection)
             return;
         }
 
-        // Entries without hashes keep the NULL that nodes of 0.4 store, because all replicas must have the same changes.
-        if (value == _missingValue && column.Default is not null && _hasher is not null)
+        if (value == _missingValue && column.Default is not null)
         {
             Took(column.Default.Write(buffer, connection.Sqlite));
         }

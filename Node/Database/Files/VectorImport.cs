@@ -13,14 +13,6 @@ internal static class VectorImport
     /// <summary>libSQL's table with a row for each vector index.</summary>
     public const string GraphSettings = "libsql_vector_meta_shadow";
 
-    /// <summary>Whether a table or index of a file calls a function for vectors.</summary>
-    public static bool UsesVectors(string path)
-    {
-        using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
-        var definitions = PlainSqlite.Texts(connection, "SELECT sql FROM sqlite_master WHERE rootpage <> 0 AND sql LIKE '%vector%'");
-        return definitions.SelectMany(VectorIndex.FindCalls).Any(VectorFunctions.Contains);
-    }
-
     /// <summary>The names of the vector indexes that another program has created. They must be filled, or counts will be 0.</summary>
     /// <exception cref="FormatException">One has an unsupported form.</exception>
     public static List<string> FindForeignIndexes(SqliteConnection connection)

@@ -39,7 +39,7 @@ internal static unsafe class QueryTable
         return module;
     }
 
-    /// <summary>Adds or replaces a module, which the connection can then query like a table. Null removes it.</summary>
+    /// <summary>Adds a module, which the connection can then query like a table.</summary>
     public static void Register(SqliteLibrary library, nint database, string name, Sqlite3.Module* module)
     {
         fixed (byte* text = Encoding.UTF8.GetBytes(name + "\0"))

@@ -59,7 +59,7 @@ internal static unsafe class SqlFunction
     /// <param name="name">The function's name in UTF-8.</param>
     /// <param name="flags">At least <see cref="Flags"/> or <see cref="OnlyInStatements"/>.</param>
     /// <param name="context">The result of <see cref="Sqlite3.sqlite3_user_data"/> in the function.</param>
-    /// <param name="function">A static method, or a delegate that all connections share; null to remove the function.</param>
+    /// <param name="function">A static method, or a delegate that all connections share.</param>
     public static void Register(
         Sqlite3 sqlite,
         nint database,
@@ -67,8 +67,8 @@ internal static unsafe class SqlFunction
         int arguments,
         int flags,
         nint context,
-        Implementation? function
-    ) => Create(sqlite, database, name, arguments, flags, context, function is null ? 0 : PointerTo(sqlite, function), step: 0, finish: 0);
+        Implementation function
+    ) => Create(sqlite, database, name, arguments, flags, context, PointerTo(sqlite, function), step: 0, finish: 0);
 
     /// <summary>Registers an aggregate function with one argument.</summary>
     /// <param name="name">The function's name in UTF-8.</param>

@@ -46,9 +46,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>Set while internal statements run. They may do anything.</summary>
     public bool Bypass { get; set; }
 
-    /// <summary>On a writer: the <see cref="ProtocolVersion"/> of the last entry that has begun, whose rules apply.</summary>
-    public int Protocol { get; set; } = ProtocolVersion.Current;
-
     /// <summary>
     /// Whether SQLite has begun to compile a client's schema statement since it has read the schema. That alone changes its copy, even if
     /// the statement is invalid, refused or only explained: <c>CREATE INDEX</c> raises the estimate of the table's rows. This connection
@@ -183,8 +180,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Recursive:
                 return Allow;
 
-            case AuthorizerAction.Read
-                when IsInWrite && Protocol >= ProtocolVersion.RowHashes && ReadsStoredSchema(first, schema, isIndirect):
+            case AuthorizerAction.Read when IsInWrite && ReadsStoredSchema(first, schema, isIndirect):
                 return Refuse(
                     "A write cannot read sqlite_master through a view, a trigger or IN: it would see internal tables, and have "
                         + "another result in a restore. Nothing was changed; select FROM sqlite_master in the statement itself."

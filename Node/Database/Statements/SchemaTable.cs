@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Statements;
@@ -20,22 +19,15 @@ internal static unsafe class SchemaTable
 
     private const int RootPageColumn = 3;
 
-    private static readonly byte[] _query = QueryOf(SchemaListing.IsListed);
+    private static readonly byte[] _query = Encoding.UTF8.GetBytes(
+        $"SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_master WHERE {SchemaListing.IsListed} AND "
+            + SchemaListing.IsOfUser("tbl_name")
+    );
+
     private static readonly Sqlite3.Module* _module = QueryTable.CreateModule(&Connect, &BestIndex, &Filter, &Next, &Column);
 
-    // Nodes of version 0.4 list the record of an import, and a write must see the same rows on all nodes.
-    private static readonly byte[] _oldQuery = QueryOf(SchemaListing.IsOfUser("name"));
-    private static readonly Sqlite3.Module* _oldModule = QueryTable.CreateModule(&Connect, &BestIndex, &FilterAsOld, &Next, &Column);
-
-    /// <summary>Registers or replaces the module on a connection, with the rules of a <see cref="ProtocolVersion"/>.</summary>
-    public static void Register(SqliteLibrary library, nint database, int protocol = ProtocolVersion.Current) =>
-        QueryTable.Register(library, database, Name, protocol >= ProtocolVersion.RowHashes ? _module : _oldModule);
-
-    private static byte[] QueryOf(string condition) =>
-        Encoding.UTF8.GetBytes(
-            $"SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_master WHERE {condition} AND "
-                + SchemaListing.IsOfUser("tbl_name")
-        );
+    /// <summary>Registers the module on a connection.</summary>
+    public static void Register(SqliteLibrary library, nint database) => QueryTable.Register(library, database, Name, _module);
 
     [UnmanagedCallersOnly]
     private static int Connect(nint database, nint context, int count, byte** arguments, Sqlite3.VirtualTable** result, byte** error) =>
@@ -51,18 +43,13 @@ internal static unsafe class SchemaTable
     }
 
     [UnmanagedCallersOnly]
-    private static int Filter(Sqlite3.Cursor* cursor, int index, byte* text, int count, nint* arguments) => Begin(cursor, _query);
-
-    [UnmanagedCallersOnly]
-    private static int FilterAsOld(Sqlite3.Cursor* cursor, int index, byte* text, int count, nint* arguments) => Begin(cursor, _oldQuery);
-
-    private static int Begin(Sqlite3.Cursor* cursor, byte[] query)
+    private static int Filter(Sqlite3.Cursor* cursor, int index, byte* text, int count, nint* arguments)
     {
         cursor->Rowid = 0;
 
         // In SQLite, the first page is that of the schema.
         cursor->LastRootPage = 1;
-        var code = QueryTable.Prepare(cursor, query);
+        var code = QueryTable.Prepare(cursor, _query);
         return code == Sqlite3.Ok ? Step(cursor) : code;
     }
 

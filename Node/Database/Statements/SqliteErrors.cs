@@ -1,6 +1,5 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Vectors;
 using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Statements;
@@ -210,8 +209,6 @@ internal static class SqliteErrors
                 code
             ),
             Authorization => new(FailureCode.Forbidden, message, code),
-            Error when connection.Authorizer.Protocol < ProtocolVersion.RowHashes && VectorFunctions.IsMissing(message) =>
-                ProtocolVersion.RefusalBeforeUpgrade("A write that uses vectors"),
             Error when PortableSchema.Explain(message) is { } reason => new(FailureCode.Forbidden, reason, code),
             _ => new(FailureCode.SqlError, message, code),
         };

@@ -107,7 +107,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             return false;
         }
 
-        if (connection.Authorizer.Protocol >= ProtocolVersion.RowHashes && sql is not [>= 'A' and <= 'z', ..])
+        if (sql is not [>= 'A' and <= 'z', ..])
         {
             // SQLite skips empty statements, so the rules for a first keyword must not overlook ";VACUUM".
             sql = sql[new SqlTokens(sql).SkipSemicolons().PreviousEnd..];
@@ -126,8 +126,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         }
         else
         {
-            sql = connection.Authorizer.Protocol >= ProtocolVersion.RowHashes ? VectorSearch.KeepAsOuterLoop(sql) : sql;
-            sql = SchemaListing.Hide(sql, out replacements);
+            sql = SchemaListing.Hide(VectorSearch.KeepAsOuterLoop(sql), out replacements);
         }
 
         var authorizer = connection.Authorizer;

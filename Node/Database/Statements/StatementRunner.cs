@@ -49,11 +49,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
 
         connection.ReservedRowidUsed = false;
         connection.Capture?.Prepare();
-        if (connection.Authorizer.Protocol >= ProtocolVersion.RowHashes)
-        {
-            connection.Fts5?.RestartCursorIds();
-        }
-
+        connection.Fts5?.RestartCursorIds();
         if (statement.Kind != StatementKind.Read)
         {
             connection.Counters.BeginWrite();

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Vectors;
@@ -23,35 +22,18 @@ internal static unsafe class VectorFunctions
         ["vector1bit"] = Refuse,
     };
 
-    /// <summary>Whether a name is that of such a function.</summary>
-    public static bool Contains(string name) => _functions.ContainsKey(name);
-
-    /// <summary>
-    /// Adds the functions and <see cref="VectorSearch"/> to a connection, or removes them for the <see cref="ProtocolVersion"/> of 0.4.
-    /// Followers of that release would fail, and overrule an acknowledged write. Looking at a statement would not be enough, because they
-    /// accept unknown functions in triggers and defaults.
-    /// </summary>
-    public static void Register(SqliteLibrary library, nint database, int protocol = ProtocolVersion.Current)
+    /// <summary>Adds the functions and <see cref="VectorSearch"/> to a connection.</summary>
+    public static void Register(SqliteLibrary library, nint database)
     {
-        var areAvailable = protocol >= ProtocolVersion.RowHashes;
-        VectorSearch.Register(library, database, areAvailable);
+        VectorSearch.Register(library, database);
         foreach (var (name, function) in _functions)
         {
             // With any number of arguments, so that an extension's function of the same name keeps its precedence.
             const int Flags = SqlFunction.Flags | SqlFunction.Deterministic;
             var text = Encoding.UTF8.GetBytes(name + "\0");
-            SqlFunction.Register(library.Api, database, text, arguments: -1, Flags, context: 0, areAvailable ? function : null);
+            SqlFunction.Register(library.Api, database, text, arguments: -1, Flags, context: 0, function);
         }
     }
-
-    /// <summary>Whether an error of SQLite says that one of these functions is missing.</summary>
-    public static bool IsMissing(string message) =>
-        message.Split(": ") switch
-        {
-            [.., "no such function" or "unknown function", var name] => Contains(name.TrimEnd('(', ')')),
-            [.., "no such table", VectorSearch.Name or $"main.{VectorSearch.Name}"] => true,
-            _ => false,
-        };
 
     private static void ToBlob(Sqlite3 sqlite, nint context, int count, nint* arguments)
     {

@@ -79,21 +79,19 @@ internal sealed partial record VectorIndex(string Column, bool IsEuclidean, int?
             ? dimensions
             : null;
 
-    /// <summary>The functions that a table's or an index's statement in <c>sqlite_master</c> may call.</summary>
-    public static IEnumerable<string> FindCalls(string sql)
+    /// <summary>The functions that an index's statement in <c>sqlite_master</c> may call.</summary>
+    private static IEnumerable<string> FindCalls(string sql)
     {
-        // In a table, an expression has its own parentheses. Outside of those, "vector(3)" is a type or the parent of a foreign key.
-        // It is also a type after the AS of a CAST.
-        var (tokens, isTable) = (new SqlTokens(sql), sql.StartsWith("CREATE TABLE", StringComparison.OrdinalIgnoreCase));
-        for (var (depth, previous, isType) = (0, "", false); !tokens.AtEnd; previous = tokens.Take().Text)
+        // The first parenthesis follows the table's name, and "vector(3)" after the AS of a CAST is a type.
+        var tokens = new SqlTokens(sql);
+        for (var (count, previous, isType) = (0, "", false); !tokens.AtEnd; previous = tokens.Take().Text)
         {
-            if (tokens.Current is (SqlTokenKind.Symbol, "(") && ++depth > (isTable ? 2 : 1) && !isType)
+            if (tokens.Current is (SqlTokenKind.Symbol, "(") && ++count > 1 && !isType)
             {
                 yield return previous;
             }
 
             isType = tokens.IsKeyword("AS") || (isType && tokens.Current.Kind != SqlTokenKind.Symbol);
-            depth -= isTable && tokens.Current is (SqlTokenKind.Symbol, ")") ? 1 : 0;
         }
     }
 

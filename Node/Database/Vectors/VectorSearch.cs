@@ -22,9 +22,8 @@ internal static unsafe class VectorSearch
     private static readonly string[] _joinWords = ["JOIN", "INNER", "CROSS", "NATURAL", "LEFT", "RIGHT", "FULL", "OUTER"];
     private static readonly Sqlite3.Module* _module = QueryTable.CreateModule(&Connect, &BestIndex, &Filter, &Next, &Column);
 
-    /// <summary>Adds the module to a connection, or removes it.</summary>
-    public static void Register(SqliteLibrary library, nint database, bool isAvailable) =>
-        QueryTable.Register(library, database, Name, isAvailable ? _module : null);
+    /// <summary>Adds the module to a connection.</summary>
+    public static void Register(SqliteLibrary library, nint database) => QueryTable.Register(library, database, Name, _module);
 
     /// <summary>
     /// Turns <c>FROM vector_top_k(...) JOIN</c> into a <c>CROSS JOIN</c>, which SQLite does not reorder. LangChain has no <c>ORDER BY</c>,

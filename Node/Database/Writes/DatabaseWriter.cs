@@ -2,7 +2,6 @@ using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
-using DistDb.Node.Database.Vectors;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -219,7 +218,7 @@ internal sealed class DatabaseWriter : IDisposable
         _changeLog.HasChanges = false;
         try
         {
-            BeginChanges();
+            _changeLog.Begin(_entry, _previousIndex, HasContent);
         }
         catch (StorageFailedException)
         {
@@ -239,7 +238,7 @@ internal sealed class DatabaseWriter : IDisposable
         RequireValid(entry, _entry.Index);
         _changeLog.End(_entry, isNew: IsCreatedByEntry);
         (_previousIndex, _entry) = (_entry.Index, entry);
-        BeginChanges();
+        _changeLog.Begin(_entry, _previousIndex, HasContent);
     }
 
     /// <summary>Gives the open entry its position in the log, which the leader learns only after the execution.</summary>
@@ -443,7 +442,7 @@ internal sealed class DatabaseWriter : IDisposable
         var index = _entry.Index;
 
         // Without virtual tables, the clients may have their answers. Then an error is a bug, which must not cost their writes.
-        var mayBeRejected = MayRejectCommit || _entry.Protocol < ProtocolVersion.RowHashes;
+        var mayBeRejected = MayRejectCommit;
         try
         {
             Commit();
@@ -756,21 +755,6 @@ internal sealed class DatabaseWriter : IDisposable
         {
             throw new InvalidOperationException($"Entry {_entry.Index} was rolled back by SQLite; call Rollback and begin it again.");
         }
-    }
-
-    /// <summary>Prepares the connection for the entry's rules, and for capturing its changes.</summary>
-    private void BeginChanges()
-    {
-        if (_connection.Authorizer.Protocol != _entry.Protocol)
-        {
-            // The cached statements were compiled by other rules.
-            _schema.ClearCaches();
-            _connection.Authorizer.Protocol = _entry.Protocol;
-            SchemaTable.Register(_connection.Library, _connection.Handle, _entry.Protocol);
-            VectorFunctions.Register(_connection.Library, _connection.Handle, _entry.Protocol);
-        }
-
-        _changeLog.Begin(_entry, _previousIndex, HasContent);
     }
 
     /// <summary>Discards the stored changes as part of the open entry, because the content was replaced.</summary>

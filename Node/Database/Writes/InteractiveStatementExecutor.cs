@@ -71,7 +71,7 @@ internal sealed class InteractiveStatementExecutor(
         {
             if (TransactionSettings.IsChange(pragma))
             {
-                return statements.ChangeSetting(pragma, statement.Sql);
+                return statements.ChangeSetting(pragma);
             }
 
             if (pragma.Argument is null || KnownPragmas.UseOf(pragma.Name) != PragmaUse.Stored)

@@ -40,9 +40,6 @@ internal sealed class StatementExecutor(
         WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
         """;
 
-    /// <summary>Returns a row if the positions in a table's primary key have a gap, as for <c>PRIMARY KEY (a, a, b)</c>.</summary>
-    private const string FindRepeatedKey = "SELECT count(*) FROM temp.pragma_table_xinfo(?1) WHERE pk > 0 HAVING max(pk) > count(*)";
-
     private readonly StatementRunner _runner = new(connection);
     private readonly List<StatementSummary> _summaries = [];
 
@@ -57,9 +54,6 @@ internal sealed class StatementExecutor(
 
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
-
-    /// <summary>Whether this is the leader, which alone has limits, and the cluster still uses the protocol of 0.4.</summary>
-    private bool MayHaveOlderFollowers => connection.Limit.IsBounded && connection.Authorizer.Protocol < ProtocolVersion.RowHashes;
 
     /// <summary>Begins the statements of a write.</summary>
     /// <param name="withoutForeignKeys">Whether they are executed without enforcing foreign keys.</param>
@@ -136,11 +130,6 @@ internal sealed class StatementExecutor(
         result = null!;
         connection.Counters.Values = statement.Counters ?? connection.Counters.Values;
         var pragma = Pragma.Parse(statement.Sql);
-        if (pragma is not null && FindRefusalOfOlderNodes(pragma, statement.Sql) is { } tooNew)
-        {
-            return tooNew;
-        }
-
         if (pragma is not null && TransactionSettings.IsChange(pragma))
         {
             _summaries.Add(StatementSummary.Select);
@@ -155,11 +144,8 @@ internal sealed class StatementExecutor(
 
         var kind = prepared.Kind;
 
-        // The first ANALYZE is summarized as the creation of its table. Nodes of 0.4 neither sort nor publish the statistics.
-        var isAnalyze =
-            kind == StatementKind.Schema
-            && connection.Authorizer.Protocol >= ProtocolVersion.RowHashes
-            && prepared.Summary is { Operation: "ANALYZE" } or { Table: "sqlite_stat1" };
+        // The first ANALYZE is summarized as the creation of its table.
+        var isAnalyze = kind == StatementKind.Schema && prepared.Summary is { Operation: "ANALYZE" } or { Table: "sqlite_stat1" };
         var inserted = kind == StatementKind.RowWrite && prepared.Summary.Operation == "INSERT" ? prepared.Summary.Table : null;
         connection.WatchedRow = inserted is not null && statement.ExpectedKeys?.Rowid is { } told ? new(inserted, told) : null;
         long schemaVersion;
@@ -285,7 +271,7 @@ internal sealed class StatementExecutor(
 
         // A check that was stopped may have come to another result than it would on a replica.
         failure = connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
-        if (failure is null && connection.Authorizer.Protocol >= ProtocolVersion.RowHashes && schema.HasVirtualTables)
+        if (failure is null && schema.HasVirtualTables)
         {
             // They read the statistics and other tables' columns when they are opened. A replica that had not used them before this
             // statement would see the new ones, and the leader the old ones.
@@ -313,7 +299,7 @@ internal sealed class StatementExecutor(
 
     /// <summary>Changes a setting for the rest of the transaction.</summary>
     /// <returns>Why it is rejected, or null.</returns>
-    public Failure? ChangeSetting(Pragma pragma, string sql) => FindRefusalOfOlderNodes(pragma, sql) ?? settings.Change(pragma);
+    public Failure? ChangeSetting(Pragma pragma) => settings.Change(pragma);
 
     /// <summary>Executes a read that is not logged, so that it may also describe the schema and the connection.</summary>
     public Failure? ReadUnlogged(Statement statement, out StatementResult? result)
@@ -473,29 +459,14 @@ internal sealed class StatementExecutor(
             "DELETE FROM main.sqlite_stat1 WHERE rowid <= (SELECT max(rowid) - count(*) / 2 FROM main.sqlite_stat1)"
         );
 
-    /// <summary>Nodes of 0.4 may refuse these, and would then outvote the leader that has acknowledged the write.</summary>
-    private Failure? FindRefusalOfOlderNodes(Pragma pragma, string sql) =>
-        !MayHaveOlderFollowers ? null
-        : sql.TrimStart().StartsWith('\ufeff') || new SqlTokens(sql).TakeSymbol(';')
-            ? ProtocolVersion.RefusalBeforeUpgrade("A PRAGMA after a semicolon or a byte order mark")
-        : pragma is { Name: "table_info" or "table_xinfo", Argument: { } table } && schema.VirtualTables.ReadsPageSize(table)
-            ? ProtocolVersion.RefusalBeforeUpgrade("A write that describes a table of FTS3 or FTS4")
-        : null;
-
     /// <summary>Corrects the definition of a new object.</summary>
     /// <returns>Why it is rejected, or null.</returns>
     private Failure? Complete(StatementSummary summary, StatementKind kind, string sql) =>
         summary switch
         {
             { Operation: "CREATE TABLE", Table: { } table } => CompleteTable(table, kind, sql),
-            { Operation: "CREATE INDEX", Table: { } index }
-                when connection.Authorizer.Protocol >= ProtocolVersion.RowHashes
-                    && sql.Contains(VectorIndex.Function, StringComparison.OrdinalIgnoreCase) => VectorIndex.Complete(
-                connection,
-                index,
-                kind == StatementKind.TemporarySchema,
-                schema.Reload
-            ),
+            { Operation: "CREATE INDEX", Table: { } index } when sql.Contains(VectorIndex.Function, StringComparison.OrdinalIgnoreCase) =>
+                VectorIndex.Complete(connection, index, kind == StatementKind.TemporarySchema, schema.Reload),
             _ => null,
         };
 
@@ -503,18 +474,12 @@ internal sealed class StatementExecutor(
     /// <returns>Why it is rejected, or null.</returns>
     private Failure? CompleteTable(string table, StatementKind kind, string sql)
     {
-        var isRenamed = RandomColumnNames.Replace(connection, table, kind == StatementKind.TemporarySchema, sql);
-        if (isRenamed)
+        if (RandomColumnNames.Replace(connection, table, kind == StatementKind.TemporarySchema, sql))
         {
             schema.Reload();
         }
 
-        // Nodes of 0.4 would keep the random names, and stop at such a key.
-        return !MayHaveOlderFollowers ? null
-            : isRenamed ? ProtocolVersion.RefusalBeforeUpgrade("A table from a query with more than five columns of the same name")
-            : connection.ReadTexts(FindRepeatedKey, table).Count > 0
-                ? ProtocolVersion.RefusalBeforeUpgrade("A primary key that repeats a column")
-            : null;
+        return null;
     }
 
     /// <summary>Adds a schema statement that had an effect to the captured changes.</summary>

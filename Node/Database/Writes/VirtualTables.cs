@@ -36,10 +36,6 @@ internal sealed class VirtualTables
 
     public bool IsEmpty => _modules.Count == 0;
 
-    /// <summary>Whether a name, in any case, is that of a table which compiles <c>PRAGMA page_size</c> when it is opened.</summary>
-    public bool ReadsPageSize(string name) =>
-        _modules.Any(table => table.Value is "fts3" or "fts4" && table.Key.Equals(name, StringComparison.OrdinalIgnoreCase));
-
     /// <summary>The virtual tables whose rows a statement may change, except one that it drops.</summary>
     public string[] WrittenBy(PreparedStatement statement) =>
         IsEmpty

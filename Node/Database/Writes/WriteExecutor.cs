@@ -105,11 +105,10 @@ internal sealed class WriteExecutor(
         {
             return ReplayStatements(entry, command, ordinal, collectRows, interruption);
         }
-        catch (StorageFailedException e)
-            when (e.IsInternalError && (e.SqliteCode == SqliteErrors.CorruptVirtualTable || entry.Protocol < ProtocolVersion.RowHashes))
+        catch (StorageFailedException e) when (e.IsInternalError && e.SqliteCode == SqliteErrors.CorruptVirtualTable)
         {
             // Any other internal error is a bug, and stops the database. If it were a result, two followers with that bug would agree to
-            // leave out an acknowledged write. Nodes of 0.4 do that, so their entries keep that rule.
+            // leave out an acknowledged write.
             return new WriteOutcome.Failed(transaction.Reject(e));
         }
     }

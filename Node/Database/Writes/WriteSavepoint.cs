@@ -62,7 +62,7 @@ internal sealed class WriteSavepoint(
         }
 
         connection.LastInsertId = 0;
-        changes.BeginWrite(ordinal, command?.IdempotencyKey, isHashed: command is not null && entry.Protocol >= ProtocolVersion.RowHashes);
+        changes.BeginWrite(ordinal, command?.IdempotencyKey, isHashed: command is not null);
         _mark = changes.Mark();
     }
 

@@ -163,11 +163,6 @@ internal sealed class DatabaseLoader(
         CancellationToken cancellationToken
     )
     {
-        if (applied.Rules.Protocol < ProtocolVersion.RowHashes && VectorImport.UsesVectors(path))
-        {
-            return new WriteResult.NotDone(ProtocolVersion.RefusalBeforeUpgrade("A table or index that calls a function for vectors"));
-        }
-
         var staging = load.Staging;
         lock (_staging)
         {

@@ -284,45 +284,15 @@ public sealed class ConnectionStateTests : IDisposable
 
         Step("SELECT name FROM v").Failure.Should().BeNull("the query is not logged");
         _database.Do("INSERT INTO t SELECT name FROM sqlite_master", "ALTER TABLE t RENAME a TO b");
-        _database
-            .Execute(_database.Command(TestDatabase.Sql(sql)), entry: OldEntry())
-            .Should()
-            .BeOfType<WriteOutcome.Succeeded>("logs of 0.4 can contain it");
-    }
-
-    [Theory]
-    [InlineData($"CREATE TABLE report AS {SevenIds}")]
-    [InlineData("CREATE TABLE t(a, b, PRIMARY KEY (a, a, b))")]
-    [InlineData(";PRAGMA defer_foreign_keys = ON")]
-    [InlineData("PRAGMA table_info(F)")]
-    public void What_older_followers_cannot_repeat_waits_for_the_upgrade(string sql)
-    {
-        _database.Do("CREATE TABLE a(id)", "CREATE VIRTUAL TABLE f USING fts4(a)");
-        var command = _database.Transaction(TestDatabase.Sql(sql), TestDatabase.Sql("DELETE FROM a"));
-
-        _database
-            .Execute(command, entry: OldEntry())
-            .Should()
-            .BeOfType<WriteOutcome.Failed>()
-            .Which.Failure.Detail.Should()
-            .Contain("only after the upgrade");
-        _database.Execute(command).Should().BeOfType<WriteOutcome.Succeeded>();
     }
 
     [Fact]
-    public void Record_of_an_import_is_hidden_from_writes_only_after_the_upgrade()
+    public void Record_of_an_import_is_hidden_from_writes()
     {
-        _database.Do("CREATE TABLE t(a)", "CREATE VIEW distdb_import AS SELECT 1");
-        var command = _database.Command(TestDatabase.Sql("INSERT INTO t SELECT count(*) FROM sqlite_master"));
+        _database.Do("CREATE TABLE t(a)", "CREATE VIEW distdb_import AS SELECT 1", "INSERT INTO t SELECT count(*) FROM sqlite_master");
 
-        _database.Execute(command);
-        _database.Execute(command, entry: OldEntry());
-        _database.Execute(command);
-
-        _database.Value("SELECT group_concat(a) FROM t").Text.Should().Be("1,2,1");
+        _database.Value("SELECT a FROM t").Integer.Should().Be(1);
     }
-
-    private EntryContext OldEntry() => _database.NextEntry() with { Protocol = ProtocolVersion.First };
 
     private string ColumnsOf(string table) => _database.Value($"SELECT group_concat(name) FROM pragma_table_info('{table}')").Text;
 

@@ -230,43 +230,9 @@ public sealed class VectorTests : IDisposable
         database.Fail(search).Detail.Should().Contain("--statement-memory");
     }
 
-    [Theory]
-    [InlineData(Index)]
-    [InlineData("INSERT INTO t(v) SELECT vector32('[1,2]') WHERE false")]
-    [InlineData("DELETE FROM t WHERE id IN (SELECT id FROM vector_top_k('i', '[1,0]', 1)) AND tag IS NULL")]
-    [InlineData("INSERT INTO defaults DEFAULT VALUES")]
-    [InlineData("DELETE FROM defaults")]
-    public void Write_is_refused_until_the_upgrade(string sql)
-    {
-        _database.Do(Table, "CREATE TABLE defaults(v DEFAULT (vector('[1]')))");
-        _database.Do("CREATE TRIGGER noted AFTER DELETE ON defaults BEGIN SELECT vector_extract(old.v); END");
-        var old = _database.NextEntry() with { Protocol = ProtocolVersion.First };
-
-        var refused = _database.Execute(_database.Command(TestDatabase.Sql(sql)), entry: old);
-
-        refused.Should().BeOfType<WriteOutcome.Failed>().Which.Failure.Detail.Should().Contain("only after the upgrade");
-        _database.Do(sql == Index ? [sql] : [Index, sql]);
-    }
-
-    [Theory]
-    [InlineData("CREATE TABLE vector(a vector(3) REFERENCES vector(a)); CREATE INDEX i ON vector(a)", false)]
-    [InlineData("CREATE TABLE t(a CHECK (a > 0), b AS (vector(a)))", true)]
-    [InlineData("CREATE TABLE t(a); CREATE INDEX i ON t(a) WHERE vector(a) > 0", true)]
-    [InlineData("CREATE TABLE t(a); CREATE INDEX i ON t(CAST(a AS long vector(3)))", false)]
-    public void Only_calls_keep_a_file_from_older_nodes(string schema, bool usesVectors) =>
-        VectorImport.UsesVectors(CreateFile(schema)).Should().Be(usesVectors);
-
     [Fact]
-    public void Index_that_only_mentions_the_function_works_as_in_the_previous_release()
-    {
-        _database.Do(Table);
-        var write = _database.Command(TestDatabase.Sql("CREATE INDEX i ON t(CAST(v AS libsql_vector_idx(3)))"));
-
-        _database
-            .Execute(write, entry: _database.NextEntry() with { Protocol = ProtocolVersion.First })
-            .Should()
-            .BeOfType<WriteOutcome.Succeeded>();
-    }
+    public void Index_that_only_mentions_the_function_is_an_ordinary_one() =>
+        _database.Do(Table, "CREATE INDEX i ON t(CAST(v AS libsql_vector_idx(3)))");
 
     // libsql 0.5.29 writes such files (findings/libsql-vector-index-is-empty.sh).
     [Theory]

@@ -53,10 +53,8 @@ public sealed class WriteHashTests
     }
 
     /// <summary>Logs and archives contain these hashes, so later versions must compute the same.</summary>
-    [Theory]
-    [InlineData(ProtocolVersion.First, 0UL)]
-    [InlineData(ProtocolVersion.RowHashes, 2913729489687717215UL)]
-    public void Hash_of_a_protocol_version_never_changes(int protocol, ulong hash)
+    [Fact]
+    public void Hash_never_changes()
     {
         using var database = new TestDatabase();
         var write = database.Transaction(
@@ -68,9 +66,9 @@ public sealed class WriteHashTests
             TestDatabase.Sql("ANALYZE")
         );
 
-        var outcome = database.Execute(write, entry: database.NextEntry() with { Protocol = protocol });
+        var outcome = database.Execute(write);
 
-        outcome.Should().BeOfType<WriteOutcome.Succeeded>().Which.Effect.Hash.Should().Be(hash);
+        outcome.Should().BeOfType<WriteOutcome.Succeeded>().Which.Effect.Hash.Should().Be(2913729489687717215UL);
     }
 
     /// <summary>Passing through SQLite, it would end the process. If it were ignored, the hash would lack a row.</summary>
