@@ -7,7 +7,6 @@ using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Vectors;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
@@ -313,7 +312,7 @@ internal sealed unsafe class Connection : IDisposable
     }
 
     /// <summary>
-    /// Opens a file for writing, and creates it if necessary. Time and random numbers are set by <see cref="SeedEntry"/>.
+    /// Opens a file for writing, and creates it if necessary. Time and random numbers are set by <see cref="SetTimeAndSeed"/>.
     /// </summary>
     /// <exception cref="StorageFailedException">The file cannot be opened.</exception>
     public static Connection OpenWriter(
@@ -381,10 +380,12 @@ internal sealed unsafe class Connection : IDisposable
     public void Interrupt() => Sqlite.sqlite3_interrupt(_handle);
 
     /// <summary>Sets the time and the random numbers for the next statements of the calling thread on this connection.</summary>
-    public void SeedEntry(EntryContext entry, int ordinal)
+    /// <param name="timeMs">The value of <c>'now'</c>, in milliseconds since 1970 UTC.</param>
+    /// <param name="ordinal">Selects one of the seed's sequences of random numbers.</param>
+    public void SetTimeAndSeed(long timeMs, ulong seed, int ordinal)
     {
-        EntryTimeVfs.SetClock(entry.TimeMs);
-        _random!.Seed(entry.Seed, ordinal);
+        EntryTimeVfs.SetClock(timeMs);
+        _random!.Seed(seed, ordinal);
     }
 
     /// <summary>Creates an internal statement. Dispose it before the connection.</summary>

@@ -80,7 +80,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <summary>The limits for allocations of the calling thread, or null.</summary>
     public static StatementLimits? Current => _current;
 
-    /// <summary>Whether a client's statement is tried for the first time, so that it may fail.</summary>
+    /// <summary>Whether the statement has limits of memory and stack, so that it may fail for lack of them.</summary>
     public bool IsBounded => _bounds is not null;
 
     /// <summary>Set while an extension allocates. Beyond a limit, it gets the memory, and the statement fails.</summary>

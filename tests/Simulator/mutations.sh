@@ -88,7 +88,7 @@ mutate turn-not-compared Database/Writes/TransactionSavepoint.cs 'SeenResult.Dig
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'
-mutate violations-not-reset Database/Writes/WriteExecutor.cs 'connection.ResetForeignKeyViolations();' ''
+mutate violations-not-reset Database/Writes/StatementExecutor.cs 'connection.ResetForeignKeyViolations();' ''
 mutate offline-ignores-schema Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' 'false'
 mutate offline-ignores-results Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' \
   'FindDifference(results[i]) is { Length: 0 } difference'

@@ -123,7 +123,7 @@ internal sealed class DatabaseReader : IDisposable
             return new ReadOutcome.Failed(failure);
         }
 
-        var description = StatementDescription.Of(prepared);
+        var description = StatementDescription.Of(_connection, prepared);
         EndSnapshot();
         return new ReadOutcome.Described(description);
     }

@@ -84,9 +84,16 @@ internal sealed class ComputedContent(Connection connection)
 
         // No client may ever have compiled them.
         connection.Limit.Set(Timeout.InfiniteTimeSpan, stop, new());
-        report.Warnings.AddRange(FindBrokenObjects());
-        connection.Limit.Clear();
-        return report;
+        try
+        {
+            report.Warnings.AddRange(FindBrokenObjects());
+            return report;
+        }
+        finally
+        {
+            connection.Limit.Disarm();
+            connection.Limit.Clear();
+        }
     }
 
     private void RecomputeTable(SchemaObject table, bool protectsValues, RecomputeReport report)

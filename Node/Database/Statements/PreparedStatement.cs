@@ -26,6 +26,9 @@ internal sealed unsafe class PreparedStatement : IDisposable
 
     public nint Handle { get; private set; }
 
+    /// <summary>The text that the client has sent.</summary>
+    public required string Sql { get; init; }
+
     public StatementKind Kind { get; }
 
     public StatementSummary Summary { get; }

@@ -8,6 +8,8 @@ namespace DistDb.Node.Database.Statements;
 /// Replaces random column names before the writer stores or returns them. In a subquery, view or <c>CREATE TABLE ... AS</c>, SQLite calls
 /// columns with equal names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads
 /// of the process, so it cannot be seeded for one statement. Here the numbers continue with 5.
+/// <para>Names leave SQLite in three places, which call this class: the result of <see cref="StatementRunner.Run"/>, a
+/// <see cref="StatementDescription"/>, and the definition of a new table.</para>
 /// </summary>
 internal static class RandomColumnNames
 {
@@ -43,11 +45,10 @@ internal static class RandomColumnNames
     /// </summary>
     /// <param name="sql">The statement that has just returned it.</param>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public static StatementResult Replace(Connection connection, StatementResult result, string sql) =>
-        result.Rows is not { } rows ? result
-        : MayBeAmong(rows.Columns) ? result with { Rows = rows with { Columns = Renumber(connection, rows.Columns, sql) } }
-        : Pragma.Parse(sql) is { Name: "table_info" or "table_xinfo" } ? result with { Rows = RenumberListed(connection, rows) }
-        : result;
+    public static RowSet Replace(Connection connection, RowSet rows, string sql) =>
+        MayBeAmong(rows.Columns) ? rows with { Columns = Renumber(connection, rows.Columns, sql) }
+        : Pragma.Parse(sql) is { Name: "table_info" or "table_xinfo" } ? RenumberListed(connection, rows)
+        : rows;
 
     /// <summary>Returns a statement's names without random ones. A reader keeps them, because nothing stores its results.</summary>
     /// <param name="newTable">The table that it has created, if the columns are those of that table.</param>

@@ -42,11 +42,9 @@ internal static unsafe class ResultInfo
         }
 
         // First, because the queries about the tables may make SQLite read the schema again.
-        var origins = statement.Columns.Select((column, i) => (column.Name, column.Declared, Origin: OriginOf(statement, i))).ToList();
-        statement.Release();
-        var names = RandomColumnNames.Renumber(connection, [.. origins.Select(c => c.Name)], described);
-        var rows = origins.Zip(names, (c, name) =>
-            $"({Text(name)}, {(c.Origin is var (table, column) ? Values(connection, table, column) : Nothing)}, {Text(c.Declared)})"
+        var origins = statement.Columns.Select((_, i) => OriginOf(statement, i)).ToList();
+        var rows = origins.Zip(StatementDescription.Of(connection, statement).Columns, (origin, c) =>
+            $"({Text(c.Name)}, {(origin is var (table, column) ? Values(connection, table, column) : Nothing)}, {Text(c.Declared)})"
         );
         sql = $"SELECT {Columns} FROM (VALUES {(origins.Count > 0 ? $"{string.Join(", ", rows)})" : $"(NULL, {Nothing}, NULL)) WHERE 0")}";
         return null;

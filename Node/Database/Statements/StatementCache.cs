@@ -95,6 +95,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     private bool TryPrepare(string sql, [NotNullWhen(true)] out PreparedStatement? statement, [NotNullWhen(false)] out Failure? failure)
     {
         statement = null;
+        var original = sql;
         if (sql.Contains('\0'))
         {
             failure = new(FailureCode.BadRequest, "The SQL text contains a NUL character; send the text as a parameter.");
@@ -170,6 +171,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         var isKept = pragma is null && sql.Length <= CachedLengthMax && connection.Sqlite.MemoryOf(handle) <= CachedBytesMax;
         statement = new(connection.Sqlite, handle, kind, summary, isKept)
         {
+            Sql = original,
             Replacements = replacements,
             Context = authorizer.Context,
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],

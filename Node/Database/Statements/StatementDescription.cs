@@ -23,13 +23,16 @@ internal sealed record StatementDescription(
         Parameters.Sum(name => WriteSize.OfColumn(name ?? "", null)) + Columns.Sum(c => WriteSize.OfColumn(c.Name, c.Declared));
 
     /// <summary>Describes a statement, and releases it.</summary>
-    internal static unsafe StatementDescription Of(PreparedStatement statement)
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    internal static unsafe StatementDescription Of(Connection connection, PreparedStatement statement)
     {
         try
         {
+            var columns = statement.Columns;
+            var names = RandomColumnNames.Renumber(connection, [.. columns.Select(c => c.Name)], statement.Sql);
             return new(
                 [.. statement.ParameterNames],
-                [.. statement.Columns.Select(c => (c.Name, c.Declared))],
+                [.. names.Zip(columns.Select(c => c.Declared))],
                 statement.Sqlite.sqlite3_stmt_isexplain(statement.Handle) != 0,
                 statement.Kind == StatementKind.Read
             );

@@ -15,7 +15,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <summary>The result bytes that may be kept. After that, rows are only counted, and this is negative.</summary>
     public long KeptBytesLeft { get; set; } = long.MaxValue;
 
-    /// <summary>Counts the rows that <see cref="TryRun"/> collects, until it returns; or null.</summary>
+    /// <summary>Counts the rows that <see cref="Run"/> collects, until it returns; or null.</summary>
     public MemoryReservation? ResultMemory { get; set; }
 
     /// <summary>The bytes of a query's row at which its values are no longer read, because the caller rejects it.</summary>
@@ -28,23 +28,22 @@ internal sealed unsafe class StatementRunner(Connection connection)
     /// <param name="statement">The statement; not running.</param>
     /// <param name="collectRows">Whether to return its rows.</param>
     /// <param name="result">Its result if it succeeded.</param>
-    /// <param name="failure">The error if it failed.</param>
     /// <param name="observer">Sees its rows, or null.</param>
+    /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public bool TryRun(
+    public Failure? Run(
         PreparedStatement statement,
         StatementParameters parameters,
         bool collectRows,
-        [NotNullWhen(true)] out StatementResult? result,
-        [NotNullWhen(false)] out Failure? failure,
+        out StatementResult? result,
         RowObserver? observer = null
     )
     {
         result = null;
-        failure = Bind(statement, parameters);
+        var failure = Bind(statement, parameters);
         if (failure is not null)
         {
-            return false;
+            return failure;
         }
 
         connection.ReservedRowidUsed = false;
@@ -68,14 +67,21 @@ internal sealed unsafe class StatementRunner(Connection connection)
             connection.Counters.EndWrite(statement.Kind, hasFailed: failure is not null);
         }
 
-        if (failure is not null)
+        if (failure is null)
         {
-            return false;
+            var rowsAffected = statement.Kind == StatementKind.RowWrite ? connection.Changes : 0;
+            result = new(
+                rowsAffected,
+                connection.LastInsertId,
+                rows is null ? null : RandomColumnNames.Replace(connection, rows, statement.Sql)
+            )
+            {
+                Counters = connection.Counters.Values,
+                ScannedRows = ScannedRows,
+            };
         }
 
-        var rowsAffected = statement.Kind == StatementKind.RowWrite ? connection.Changes : 0;
-        result = new(rowsAffected, connection.LastInsertId, rows) { Counters = connection.Counters.Values, ScannedRows = ScannedRows };
-        return true;
+        return failure;
     }
 
     /// <summary>Binds a statement's parameters.</summary>

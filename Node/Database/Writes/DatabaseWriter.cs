@@ -35,7 +35,7 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly WriteRoom _room;
     private readonly FileCompactor _compactor;
     private readonly WriteSavepoint _savepoint;
-    private readonly InteractiveStatementExecutor _interactive;
+    private readonly StatementExecutor _statements;
     private readonly TransactionSavepoint _session;
     private readonly WriteExecutor _writes;
 
@@ -78,24 +78,14 @@ internal sealed class DatabaseWriter : IDisposable
         _room = new(connection, _transaction, _size);
         _compactor = new(connection, _transaction, options.FreePercentMax);
         _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
-        var statements = new StatementExecutor(
-            connection,
-            _cache,
-            new(connection, _cache, foreignKeys),
-            _schema,
-            _changes,
-            _compactor,
-            options
-        );
-        _interactive = new(connection, _cache, statements, _schema, _changes);
-        _session = new(connection, _transaction, _savepoint, statements, _interactive, _schema);
+        _statements = new(connection, _cache, _schema, _changes, _compactor, options, foreignKeys);
+        _session = new(connection, _transaction, _savepoint, _statements, _schema);
         _writes = new(
             connection,
             _transaction,
             _savepoint,
             Cluster is null ? null : new(Cluster),
-            statements,
-            _interactive,
+            _statements,
             options.ResultBytesMax,
             _size
         );
@@ -584,7 +574,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <inheritdoc cref="Step" path="/param"/>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        InSession(rights, () => Resume(transaction, rights, limit) ?? _session.Describe(statement));
+        InSession(rights, () => Resume(transaction, rights, limit) ?? _session.Describe(statement, rights));
 
     /// <summary>Rolls back the effects of the current interactive transaction, if there is one, until it continues.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -597,8 +587,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Abandon()
     {
-        _connection.Limit.Disarm();
-        _connection.Authorizer.Bypass = true;
         _transaction.Rollback();
     }
 
@@ -615,7 +603,7 @@ internal sealed class DatabaseWriter : IDisposable
         _changeLog.Dispose();
         _schema.Dispose();
         _savepoint.Dispose();
-        _interactive.Dispose();
+        _statements.Dispose();
         _transaction.Dispose();
         _compactor.Dispose();
         _connection.Dispose();

@@ -39,21 +39,25 @@ internal sealed class DependentStatements
             : null;
 
     /// <summary>Executes the statement at a position, after all earlier ones. If it fails, the caller rolls back the write.</summary>
-    /// <returns>Why it failed, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Run(int position, WriteRights rights, bool collectRows, out StatementResult result)
+    public StatementOutcome Run(int position)
     {
-        result = null!;
         var statement = _statements[position];
-        var isReferenced = _referenced.ContainsKey(position);
-        var rows = new RowObserver(isReferenced ? _bytesLeft : null);
-        if ((Resolve(ref statement) ?? _executor.Run(statement, isTransaction: true, rights, collectRows, out result, rows)) is { } failure)
+        if (Resolve(ref statement) is { } unresolved)
         {
-            return failure;
+            return new(null, unresolved, InteractiveStatementKind.Control);
         }
 
+        var rows = new RowObserver(_referenced.ContainsKey(position) ? _bytesLeft : null);
+        var outcome = _executor.Run(statement, observer: rows);
+        return outcome.Result is { } result && Check(position, result, rows) is { } failure ? new(null, failure, outcome.Kind) : outcome;
+    }
+
+    /// <summary>Compares a statement's result with its expected row count, and keeps its row if another statement refers to it.</summary>
+    private Failure? Check(int position, StatementResult result, RowObserver rows)
+    {
         var count = rows.HasColumns ? rows.Count : result.RowsAffected;
-        if (statement.ExpectedRows is { } expected && count != expected)
+        if (_statements[position].ExpectedRows is { } expected && count != expected)
         {
             return new(
                 FailureCode.UnexpectedRows,
@@ -62,7 +66,7 @@ internal sealed class DependentStatements
             );
         }
 
-        return isReferenced ? Keep(position, rows) : null;
+        return _referenced.ContainsKey(position) ? Keep(position, rows) : null;
     }
 
     private static string Rows(long count) => count == 1 ? "1 row" : $"{count} rows";

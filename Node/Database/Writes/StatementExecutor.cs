@@ -2,224 +2,257 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
-using DistDb.Node.Database.Vectors;
 using DistDb.Node.Disk;
 
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Executes the statements of a write one by one: checks the client's permissions, applies the transaction's settings, and captures schema
-/// changes. If a statement fails, the caller rolls it back.
+/// Executes every client statement that runs on the writer, and decides what it leaves behind in the connection.
+/// <para>The effect of a write must depend only on the file and the log entry. But all clients share the connection, and the leader's
+/// also sees statements that followers never get: refused and failed ones, reads, and transactions that are rolled back. So the state that
+/// a statement can leave has one of three lifetimes, and each of them ends in this class:</para>
+/// <list type="bullet">
+/// <item>A statement ends in <see cref="Finish"/>, which decides whether SQLite must forget the schema, and which rowid remains.</item>
+/// <item>An execution has the limits, rights, time and counters of one <see cref="ExecutionScope"/>, from <see cref="Open"/> on.</item>
+/// <item>A transaction, or a single write, has its settings and savepoints until <see cref="EndTransaction"/>.</item>
+/// </list>
+/// <para>docs/architecture.md lists all of this state. The caller has begun a <see cref="WriteSavepoint"/>, and rolls it back if a
+/// statement fails, unless the transaction is interactive.</para>
 /// </summary>
-/// <param name="settings">The settings that clients' transactions change; used only here.</param>
 /// <param name="options">The limits of clients' statements.</param>
+/// <param name="foreignKeys">Whether the database enforces foreign keys.</param>
 internal sealed class StatementExecutor(
     Connection connection,
     StatementCache cache,
-    TransactionSettings settings,
     WriterSchema schema,
     ChangeCapture changes,
     FileCompactor compactor,
-    DatabaseOptions options
-)
+    DatabaseOptions options,
+    bool foreignKeys
+) : IDisposable
 {
-    /// <summary>Selects the parents of foreign keys and the table of an index, if their names begin with that of a virtual table.</summary>
-    private const string FindUsedVirtualTables = """
-        SELECT used.name, v.name, v.sql
-        FROM (
-            SELECT f."table" AS name FROM sqlite_master AS t CROSS JOIN temp.pragma_foreign_key_list(t.name) AS f
-            WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%'
-            UNION SELECT tbl_name FROM sqlite_master WHERE type = 'index' AND name = ?1) AS used
-        CROSS JOIN sqlite_master AS v
-        WHERE v.type = 'table' AND v.rootpage = 0 AND v.name = substr(used.name, 1, length(v.name)) COLLATE NOCASE
-        """;
-
     /// <summary>Returns a row if a table's rowid is its primary key. Any other key has an index.</summary>
     private const string FindRowidKey = """
         SELECT name FROM temp.pragma_table_info(?1)
         WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
         """;
 
+    private readonly InternalStatement _changeNothing = connection.CreateInternal("UPDATE _distdb_state SET pin = 0 WHERE 0");
+    private readonly InternalStatement _beginStep = connection.CreateInternal("SAVEPOINT step");
+    private readonly InternalStatement _releaseStep = connection.CreateInternal("RELEASE step");
+    private readonly InternalStatement _rollBackStep = connection.CreateInternal("ROLLBACK TO step");
+
     private readonly StatementRunner _runner = new(connection);
+    private readonly TransactionSettings _settings = new(connection, cache, foreignKeys);
+    private readonly ClientSavepoints _savepoints = new(connection, changes);
     private readonly List<StatementSummary> _summaries = [];
 
-    /// <summary>Summarizes the write's statements, of which there must be at least one.</summary>
+    private ExecutionScope? _scope;
+
+    /// <summary>Summarizes the statements of the last transaction, of which there must be at least one.</summary>
     public StatementSummary Summary => StatementSummary.Of(_summaries);
 
-    /// <summary>Whether the write's statements only read.</summary>
+    /// <summary>Whether those statements only read.</summary>
     public bool OnlyReads { get; private set; }
 
-    /// <summary>Whether the write's statements only read, delete or drop. Their triggers may do more.</summary>
+    /// <summary>Whether those statements only read, delete or drop. Their triggers may do more.</summary>
     public bool OnlyDeletes { get; private set; }
 
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
 
-    /// <summary>Begins the statements of a write.</summary>
+    /// <summary>The client's counters after the last statement of the open scope; null if it has sent none.</summary>
+    public SessionCounters? Counters => connection.Counters.Values;
+
+    private ExecutionScope Scope => _scope ?? throw new InvalidOperationException("A statement runs without an execution scope.");
+
+    /// <summary>Begins the statements of a write or an interactive transaction. <see cref="EndTransaction"/> must follow.</summary>
     /// <param name="withoutForeignKeys">Whether they are executed without enforcing foreign keys.</param>
-    public void Begin(bool withoutForeignKeys)
+    public void BeginTransaction(bool withoutForeignKeys)
     {
         _summaries.Clear();
         (OnlyReads, OnlyDeletes) = (true, true);
-        connection.Counters.Values = null;
         if (withoutForeignKeys)
         {
-            settings.SwitchForeignKeysOff();
+            _settings.SwitchForeignKeysOff();
         }
     }
 
-    /// <summary>Ends the statements of a write, and with them their settings and limits.</summary>
-    public void End()
-    {
-        settings.Reset();
-        connection.EndStatements();
-    }
-
-    /// <summary>Limits the next statements together.</summary>
-    /// <param name="time">The time from now on, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
-    /// <param name="resultBytes">The result bytes that they may return.</param>
-    /// <param name="rights">Has the result bytes that may be kept; see <see cref="KeptBytesLeft"/>.</param>
-    public void SetLimits(TimeSpan time, long resultBytes, WriteRights rights)
-    {
-        _runner.ResultBytesLeft = resultBytes;
-        (_runner.KeptBytesLeft, _runner.ResultMemory) = (rights.ResultBytesMax, rights.ResultMemory);
-        connection.Limit.Set(time, rights.Interruption, options);
-    }
-
-    /// <summary>Returns a statement's parameters and columns, or null and the reason if it cannot be compiled.</summary>
-    public StatementDescription? Describe(string sql, out Failure? failure)
-    {
-        connection.Limit.Set(options.BusyTimeout, CancellationToken.None, options);
-        var description = cache.TryGet(sql, out var prepared, out failure) ? StatementDescription.Of(prepared) : null;
-        connection.Limit.Clear();
-        if (description is null)
-        {
-            return null;
-        }
-
-        var names = RandomColumnNames.Renumber(connection, [.. description.Columns.Select(c => c.Name)], sql);
-        return description with { Columns = [.. names.Zip(description.Columns.Select(c => c.Declared))] };
-    }
-
-    /// <summary>Removes the limits, for statements that have succeeded before.</summary>
-    /// <param name="interruption">Can still stop them.</param>
-    public void RemoveLimits(CancellationToken interruption = default)
-    {
-        _runner.ResultBytesLeft = _runner.KeptBytesLeft = long.MaxValue;
-        _runner.ResultMemory = null;
-        connection.Limit.Clear();
-        connection.Limit.Set(Timeout.InfiniteTimeSpan, interruption);
-    }
-
-    /// <summary>Executes a statement.</summary>
-    /// <param name="isTransaction">Whether it is part of a transaction, in which reads and changes of settings are allowed.</param>
-    /// <param name="collectRows">Whether to return its rows.</param>
-    /// <param name="result">Its result if it succeeded.</param>
-    /// <param name="observer">Sees its rows, or null.</param>
-    /// <returns>Why it failed, or null.</returns>
+    /// <summary>Does what SQLite would do at the commit of a write whose statements have succeeded. The real commit is shared.</summary>
+    /// <returns>Why the write must be rolled back, or null.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public Failure? Run(
-        Statement statement,
-        bool isTransaction,
-        WriteRights rights,
-        bool collectRows,
-        out StatementResult result,
-        RowObserver? observer = null
-    )
+    public Failure? CompleteTransaction()
     {
-        result = null!;
-        connection.Counters.Values = statement.Counters ?? connection.Counters.Values;
-        var pragma = Pragma.Parse(statement.Sql);
+        // SQLite checks deferred foreign keys at COMMIT, where a violation would affect all writes of the entry.
+        if (connection.HasForeignKeyViolation)
+        {
+            // As in SQLite, where the statement itself fails if it ends the transaction.
+            connection.Counters.Values = Counters is { } counters ? counters with { Changes = 0 } : null;
+            return TransactionSettings.ForeignKeyViolation;
+        }
+
+        if (schema.IsChangedByWrite && connection.HasUsedTemporaryTables)
+        {
+            schema.Reload();
+            TemporarySchema.Drop(connection);
+        }
+
+        // A negative count would hide a violation of the next write, or fail the COMMIT after the writes were acknowledged.
+        connection.ResetForeignKeyViolations();
+        return null;
+    }
+
+    /// <summary>Resets the settings and savepoints of a transaction, whatever its outcome is.</summary>
+    public void EndTransaction()
+    {
+        _savepoints.Clear();
+        _settings.Reset();
+    }
+
+    /// <summary>Applies a scope to the connection, until the result is disposed. The scope's time limit begins now.</summary>
+    /// <exception cref="InvalidOperationException">Another scope is open.</exception>
+    public OpenScope Open(ExecutionScope scope)
+    {
+        if (_scope is not null)
+        {
+            throw new InvalidOperationException("An execution scope is already open.");
+        }
+
+        Apply(scope);
+        connection.SetTimeAndSeed(scope.TimeMs, scope.Seed, scope.Ordinal);
+        return new(this);
+    }
+
+    /// <summary>Executes a statement in the open scope: compiles, admits, executes and finishes it.</summary>
+    /// <param name="ordinals">In an interactive transaction, they determine the statement's random numbers.</param>
+    /// <param name="observer">Sees its rows, or null.</param>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public StatementOutcome Run(Statement statement, SeedOrdinals ordinals = default, RowObserver? observer = null)
+    {
+        var run = new RunningStatement(statement, ordinals, observer, connection.LastInsertId);
+        connection.Counters.Values = statement.Counters ?? Counters;
+        if (!TryRunSpecial(run) && cache.TryGet(statement.Sql, out var prepared, out run.Failure))
+        {
+            RunCompiled(run, prepared);
+        }
+
+        if (Scope.Mode == ExecutionMode.Step && run.Failure?.Code == FailureCode.Forbidden && IsQuery(run))
+        {
+            // It may only have used something that writes cannot use, such as pragma_table_info().
+            ReadUnlogged(run);
+        }
+
+        return Finish(run);
+    }
+
+    /// <summary>Compiles a statement without executing it. The result is a <see cref="StatementDescription"/>.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public StatementOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights)
+    {
+        using var open = Open(ExecutionScope.OfStep(transaction, statement, rights, options.BusyTimeout));
+        var run = new RunningStatement(statement, default, null, connection.LastInsertId) { Kind = InteractiveStatementKind.Read };
+        if (cache.TryGet(statement.Sql, out var prepared, out run.Failure))
+        {
+            run.Result = StatementDescription.Of(connection, prepared).ToResult();
+        }
+
+        return Finish(run);
+    }
+
+    public void Dispose()
+    {
+        _changeNothing.Dispose();
+        _beginStep.Dispose();
+        _releaseStep.Dispose();
+        _rollBackStep.Dispose();
+    }
+
+    /// <summary>Sets all state that belongs to an execution, or resets it if the scope is null.</summary>
+    private void Apply(ExecutionScope? scope)
+    {
+        _scope = scope;
+        _runner.ResultBytesLeft = scope?.ResultBytesMax ?? 0;
+        _runner.KeptBytesLeft = scope?.Rights.ResultBytesMax ?? 0;
+        _runner.ResultMemory = scope?.Rights.ResultMemory;
+        (connection.Authorizer.IsDescribing, connection.Authorizer.Bypass) = (false, true);
+        (connection.Counters.Values, connection.WatchedRow) = (null, null);
+        connection.Limit.Disarm();
+        if (scope is null)
+        {
+            connection.EndStatements();
+        }
+        else
+        {
+            connection.Limit.Set(scope.Limit, scope.Rights.Interruption, scope.Mode == ExecutionMode.Replay ? null : options);
+        }
+    }
+
+    /// <summary>Executes the statements that are not compiled like the others: settings, savepoints, and PRAGMAs that only read.</summary>
+    /// <returns>False if the statement is none of these.</returns>
+    private bool TryRunSpecial(RunningStatement run)
+    {
+        var (sql, pragma) = (run.Statement.Sql, Pragma.Parse(run.Statement.Sql));
         if (pragma is not null && TransactionSettings.IsChange(pragma))
         {
-            _summaries.Add(StatementSummary.Select);
-            result = new(0, connection.LastInsertId, null);
-            return isTransaction ? settings.Change(pragma) : PragmaRules.SettingOutsideTransaction(pragma);
+            if (!Scope.IsInteractive)
+            {
+                _summaries.Add(StatementSummary.Select);
+            }
+
+            run.Failure = Scope.IsTransaction ? _settings.Change(pragma) : PragmaRules.SettingOutsideTransaction(pragma);
+            return true;
         }
 
-        if (!cache.TryGet(statement.Sql, out var prepared, out var failure))
+        if (Scope.Mode == ExecutionMode.Step && pragma is not null && (pragma.Argument is null || !IsStored(pragma)))
         {
-            return failure;
+            ReadUnlogged(run);
+            return true;
         }
 
-        var kind = prepared.Kind;
+        if (Scope.IsInteractive && TransactionControl.Parse(sql) is { } control)
+        {
+            run.Failure = _savepoints.Run(control);
+            run.IsRollbackToSavepoint = run.Failure is null && control.Verb == TransactionVerb.RollbackTo;
+            return true;
+        }
 
-        // The first ANALYZE is summarized as the creation of its table.
-        var isAnalyze = kind == StatementKind.Schema && prepared.Summary is { Operation: "ANALYZE" } or { Table: "sqlite_stat1" };
-        var inserted = kind == StatementKind.RowWrite && prepared.Summary.Operation == "INSERT" ? prepared.Summary.Table : null;
-        connection.WatchedRow = inserted is not null && statement.ExpectedKeys?.Rowid is { } told ? new(inserted, told) : null;
-        long schemaVersion;
-        AlterTableCheck? alterTable;
+        return Scope.IsInteractive && run.StandsForFailure;
+
+        static bool IsStored(Pragma pragma) => KnownPragmas.UseOf(pragma.Name) == PragmaUse.Stored;
+    }
+
+    /// <summary>Admits and executes a statement, and releases it. In an interactive transaction, a write that fails is undone.</summary>
+    private void RunCompiled(RunningStatement run, PreparedStatement prepared)
+    {
+        var isRead = prepared.Kind == StatementKind.Read;
+        var freesSpace = !isRead && FreesSpace(prepared);
+        (run.Prepared, run.Kind) = (prepared, isRead ? InteractiveStatementKind.Read : InteractiveStatementKind.Write);
         _summaries.Add(prepared.Summary);
-        OnlyReads &= kind == StatementKind.Read;
-        var freesSpace = kind != StatementKind.Read && FreesSpace(prepared.Summary, statement.Sql);
-        OnlyDeletes &= kind == StatementKind.Read || freesSpace;
+        OnlyReads &= isRead;
+        OnlyDeletes &= isRead || freesSpace;
         var disk = DiskScope.Current;
         disk.Use = disk.Use is DiskUse.Write or DiskUse.Cleanup ? (OnlyDeletes ? DiskUse.Cleanup : DiskUse.Write) : disk.Use;
 
         // Overwriting the freed pages needs as much space in the write-ahead log, and again in the statement journal. So a full disk
         // could not drop a large table.
         var sparesDisk = freesSpace && disk.BytesLeft(connection.Disk, DiskUse.Temporary) < 2 * connection.Meter.CommittedBytes;
+        var hasSavepoint = Scope.IsInteractive && !isRead;
+        var (mark, spilledPageCount) = hasSavepoint ? (changes.Mark(), connection.SpilledPageCount) : default;
         try
         {
+            SeedStep(run);
+            if (hasSavepoint)
+            {
+                _beginStep.Run();
+            }
+
             if (sparesDisk)
             {
                 connection.OverwriteFreedPages(false);
                 compactor.Request();
             }
 
-            if (FindRefusal(kind, statement.Sql, isTransaction, rights) is { } refusal)
-            {
-                return refusal;
-            }
-
-            if (prepared.Summary == StatementSummary.Vacuum)
-            {
-                schema.OnChanging();
-                failure = new TableRepacker(connection).Run();
-                compactor.Request();
-                result = new(0, connection.LastInsertId, null);
-                return failure;
-            }
-
-            var isAlterTable = prepared.Summary.Operation == "ALTER TABLE";
-            if (isAlterTable && AlterTableCheck.FindCapturedName(connection, statement.Sql) is { } captured)
-            {
-                return captured;
-            }
-
-            if (kind.ChangesSchema())
-            {
-                connection.HasUsedTemporaryTables |= kind == StatementKind.TemporarySchema;
-                schema.OnChanging(isAnalyze);
-                changes.OnSchemaChanging();
-            }
-
-            var virtualTables = schema.VirtualTables;
-            var written = virtualTables.WrittenBy(prepared);
-            foreach (var name in written)
-            {
-                schema.OnWritingVirtualTable();
-                if (virtualTables.BeginWrite(name) is { } unusable)
-                {
-                    return unusable;
-                }
-            }
-
-            schemaVersion = kind.ChangesSchema() ? schema.ReadVersion(kind) : 0;
-            alterTable = isAlterTable && !settings.IsLegacyAlterTable ? new(connection, statement.Sql) : null;
-            if (!_runner.TryRun(prepared, statement.Parameters, collectRows, out var done, out failure, observer))
-            {
-                return failure;
-            }
-
-            if (written.Length > 0 && virtualTables.EndWrite(written) is { } unwritten)
-            {
-                return unwritten;
-            }
-
-            changes.Check();
-            result = done;
+            run.Failure = Admit(prepared) ?? Execute(run, prepared);
         }
         finally
         {
@@ -230,271 +263,296 @@ internal sealed class StatementExecutor(
             }
         }
 
-        result = RandomColumnNames.Replace(connection, result, statement.Sql);
-        if (inserted is not null && (rights.FindsKeys || statement.ExpectedKeys is not null))
+        run.Failure = FindOversizedStep() ?? run.Failure ?? run.SchemaChange?.Check(Scope.Mode, freesSpace);
+        if (hasSavepoint)
         {
-            result = result with { Keys = FindKeys(inserted, result, rights) };
+            EndStep(run, mark, spilledPageCount);
+        }
+    }
+
+    /// <summary>Returns why the client may not run a statement, or null.</summary>
+    private Failure? Admit(PreparedStatement statement) =>
+        statement.Kind switch
+        {
+            StatementKind.Schema when Scope.Rights.Role < TokenRole.Schema => TokenRoles.Refusal(
+                "Changing the schema",
+                TokenRole.Schema,
+                Scope.Rights.Role
+            ),
+            StatementKind.RowWrite or StatementKind.TemporarySchema when Scope.Rights.Role < TokenRole.Write => TokenRoles.Refusal(
+                "Changing rows",
+                TokenRole.Write,
+                Scope.Rights.Role
+            ),
+            not StatementKind.Read when schema.Fault is { } fault => new(FailureCode.Conflict, $"{fault} Nothing was changed."),
+            StatementKind.Schema when !Scope.Rights.MayChangeSchema => new(
+                FailureCode.NotMaster,
+                "Only the master may change the schema; send this statement to it."
+            ),
+            StatementKind.TemporarySchema when !Scope.IsTransaction && !TemporarySchema.IsDrop(statement.Sql) =>
+                TemporarySchema.OutsideTransaction,
+            StatementKind.Read when !Scope.IsTransaction => new(
+                FailureCode.BadRequest,
+                "The statement only reads; send it with command \"query\"."
+            ),
+            _ when statement.Summary.Operation == "ALTER TABLE" => AlterTableCheck.FindCapturedName(connection, statement.Sql),
+            _ => null,
+        };
+
+    /// <returns>Why the statement failed, or null.</returns>
+    private Failure? Execute(RunningStatement run, PreparedStatement prepared)
+    {
+        if (prepared.Summary == StatementSummary.Vacuum)
+        {
+            schema.OnChanging();
+            var unfinished = new TableRepacker(connection).Run();
+            compactor.Request();
+            return unfinished;
         }
 
-        if (!kind.ChangesSchema())
+        if (prepared.Kind.ChangesSchema())
         {
-            return null;
+            connection.HasUsedTemporaryTables |= prepared.Kind == StatementKind.TemporarySchema;
+            schema.OnChanging(SchemaChange.IsAnalyze(prepared));
+            changes.OnSchemaChanging();
         }
 
-        if (isAnalyze && SortStatistics() is { } unsorted)
+        var virtualTables = schema.VirtualTables;
+        var written = virtualTables.WrittenBy(prepared);
+        foreach (var name in written)
         {
-            return unsorted;
-        }
-
-        var hasChanged = schemaVersion != schema.ReadVersion(kind);
-        failure = schema.CheckChange()
-            ?? (hasChanged ? Complete(prepared.Summary, kind, statement.Sql) : null)
-            ?? PortableSchema.Check(connection, statement.Sql, prepared.Summary.Table)
-            ?? alterTable?.Finish(schema.Reload);
-        if (connection.Limit.IsBounded && prepared.Summary is { Operation: "CREATE TABLE" or "ALTER TABLE", Table: { } table })
-        {
-            // Verifications compile the table's generated columns without limits, so they must fit into them now.
-            // ALTER TABLE accepts a column that depends on itself, but then the table cannot be read, nor its file compacted.
-            if (
-                new SchemaCompiler(connection).FindReadError(table) is { } error
-                && error.StartsWith("generated column loop", StringComparison.Ordinal)
-            )
+            schema.OnWritingVirtualTable();
+            if (virtualTables.BeginWrite(name) is { } unusable)
             {
-                failure ??= new(FailureCode.SqlError, error, SqliteErrors.Error);
+                return unusable;
             }
         }
 
-        if (connection.Limit.IsBounded && !freesSpace)
+        run.SchemaChange = prepared.Kind.ChangesSchema() ? new(connection, schema, options, prepared, _settings.IsLegacyAlterTable) : null;
+        connection.WatchedRow = run is { InsertedTable: { } table, Statement.ExpectedKeys.Rowid: { } told } ? new(table, told) : null;
+        var failure = _runner.Run(prepared, run.Statement.Parameters, Scope.CollectsRows, out run.Result, run.Observer)
+            ?? (written.Length > 0 ? virtualTables.EndWrite(written) : null);
+        if (failure is null)
         {
-            failure ??= CheckNewSchema(prepared.Summary, statement.Sql);
-        }
-
-        // A check that was stopped may have come to another result than it would on a replica.
-        failure = connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
-        if (failure is null && schema.HasVirtualTables)
-        {
-            // They read the statistics and other tables' columns when they are opened. A replica that had not used them before this
-            // statement would see the new ones, and the leader the old ones.
-            schema.Reload();
-        }
-
-        if (failure is null && hasChanged && kind == StatementKind.Schema)
-        {
-            CaptureSchemaChange(prepared.Summary, statement.Sql);
+            changes.Check();
         }
 
         return failure;
     }
 
-    /// <summary>Drops the temporary tables and views of a write that has succeeded. A rollback removes them by itself.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void DropTemporarySchema()
+    /// <summary>Ends the savepoint of a statement in an interactive transaction, and rolls the statement back if it has failed.</summary>
+    private void EndStep(RunningStatement run, ChangeCapture.Position mark, int spilledPageCount)
     {
-        if (schema.IsChangedByWrite && connection.HasUsedTemporaryTables)
+        if (run.Failure is { } failure && connection.InTransaction && connection.HasChangedMuchSince(spilledPageCount))
         {
-            schema.Reload();
-            TemporarySchema.Drop(connection);
+            // Not as a violated constraint: then clients of libSQL would assume ON CONFLICT ROLLBACK, and continue in autocommit mode.
+            // A statement from the log keeps its code, because nodes compare that, and what counts as much depends on their disks.
+            connection.RunInternal("ROLLBACK");
+            run.Failure = failure with
+            {
+                Code = failure.Code == FailureCode.Constraint && Scope.Mode == ExecutionMode.Step ? FailureCode.SqlError : failure.Code,
+                Detail = $"{failure.Detail.TrimEnd('.')}. The statement had written so much that the whole transaction was rolled back.",
+            };
         }
+
+        if (!connection.InTransaction)
+        {
+            return;
+        }
+
+        if (run.Failure is not null)
+        {
+            _rollBackStep.Run();
+            changes.Cut(mark);
+        }
+
+        _releaseStep.Run();
     }
 
-    /// <summary>Changes a setting for the rest of the transaction.</summary>
-    /// <returns>Why it is rejected, or null.</returns>
-    public Failure? ChangeSetting(Pragma pragma) => settings.Change(pragma);
-
-    /// <summary>Executes a read that is not logged, so that it may also describe the schema and the connection.</summary>
-    public Failure? ReadUnlogged(Statement statement, out StatementResult? result)
+    /// <summary>
+    /// Executes a read of an open transaction with the permissions of a query, so that it may describe the schema and the connection. The
+    /// permissions last until the scope is closed, which has no other statement.
+    /// </summary>
+    private void ReadUnlogged(RunningStatement run)
     {
-        result = null;
-        if (statement.Sql.Contains(KnownPragmas.TableList, StringComparison.OrdinalIgnoreCase))
+        if (run.Statement.Sql.Contains(KnownPragmas.TableList, StringComparison.OrdinalIgnoreCase))
         {
             // Its result can depend on which views this connection has used (findings/sqlite-table-list-stops-at-broken-view.sh). The
             // commit would take that for a conflict.
             schema.Reload();
         }
 
-        using var single = new StatementCache(connection, 1);
+        // Virtual tables keep the statements that they compile with these permissions, and a write could use them on this node only. This
+        // is noted first, so that it also holds after an exception.
+        schema.IsTainted |= schema.HasVirtualTables;
         connection.Authorizer.IsDescribing = true;
-        try
+        run.Kind = InteractiveStatementKind.Read;
+        SeedStep(run);
+
+        using var single = new StatementCache(connection, 1);
+        if (single.TryGet(run.Statement.Sql, out var prepared, out run.Failure))
         {
-            if (!single.TryGet(statement.Sql, out var prepared, out var failure))
+            using (prepared)
             {
-                return failure;
+                run.Failure =
+                    prepared.Kind == StatementKind.Read
+                        ? _runner.Run(prepared, run.Statement.Parameters, collectRows: true, out run.Result)
+                        : new(FailureCode.Forbidden, "This PRAGMA is not available in a transaction.");
             }
-
-            try
-            {
-                if (prepared.Kind != StatementKind.Read)
-                {
-                    return new(FailureCode.Forbidden, "This PRAGMA is not available in a transaction.");
-                }
-
-                if (!_runner.TryRun(prepared, statement.Parameters, collectRows: true, out result, out failure))
-                {
-                    return failure;
-                }
-            }
-            finally
-            {
-                prepared.Release();
-            }
-
-            result = RandomColumnNames.Replace(connection, result, statement.Sql);
-            return null;
         }
-        finally
+
+        run.Failure = FindOversizedStep() ?? run.Failure;
+    }
+
+    /// <summary>The one end of every statement. It decides what the connection must forget, and which rowid the client sees.</summary>
+    private StatementOutcome Finish(RunningStatement run)
+    {
+        var result = run.Failure is null ? AddKeys(run, run.Result ?? new(0, connection.LastInsertId, null)) : null;
+        if (run is { Failure: null, SchemaChange: { } change })
         {
-            connection.Authorizer.IsDescribing = false;
             if (schema.HasVirtualTables)
             {
-                // They keep the statements that they have compiled with these permissions, and a write could use them on this node only.
+                // They read the statistics and other tables' columns when they are opened. A replica that had not used them before this
+                // statement would see the new ones, and the leader the old ones.
                 schema.Reload();
             }
-        }
-    }
 
-    private GeneratedKeys FindKeys(string table, StatementResult result, WriteRights rights)
-    {
-        // An upsert may update the row that it has inserted tentatively, if another node has created that in the meantime.
-        var rowid = connection.Counters.InsertedRowid ?? (connection.WatchedRow is { IsUpdated: true } row ? row.Rowid : null);
-        var isHidden = rights.FindsKeys && rowid is not null && connection.ReadTexts(FindRowidKey, table).Count == 0;
-        return new(isHidden ? null : rowid, GeneratedKeys.ValuesOf(result)) { HasHiddenRowid = isHidden };
-    }
-
-    /// <summary>The rules that only the leader applies, so that replicas with other settings and older backups still work.</summary>
-    private Failure? CheckNewSchema(StatementSummary summary, string sql)
-    {
-        if (connection.SchemaBytes > options.SchemaBytesMax)
-        {
-            return new(
-                FailureCode.TooLarge,
-                $"The schema would need more than {options.SchemaBytesMax} bytes of memory. Nothing was changed; drop or simplify "
-                    + "views, triggers or tables, or use several databases."
-            );
+            change.AddTo(changes);
         }
 
-        if (
-            summary.Operation == "ALTER TABLE"
-            && AlterTable.Parse(sql).NewName is { } name
-            && connection.Authorizer.IsUndeclaredShadow(name)
-        )
+        // Any other write ends at its first failure, and WriterSchema forgets what is necessary at the end of its savepoint. The same holds
+        // if SQLite has rolled back everything. But an interactive transaction continues, and its log entry will lack this statement if it
+        // has failed or only read.
+        if (Scope.IsInteractive && connection.InTransaction)
         {
-            return new(FailureCode.Forbidden, $"The name \"{name}\" is reserved for an inner table of sqlite-vec; choose another one.");
-        }
-
-        return options.Extensions != SqliteExtensions.None && schema.HasVirtualTables && UsesTableOfExtension(summary)
-            ? new(
-                FailureCode.Forbidden,
-                "A foreign key or index cannot refer to a virtual table of an extension, or to its inner tables. Nothing was changed; "
-                    + "remove it."
-            )
-            : null;
-    }
-
-    /// <summary>
-    /// SQLite's result for a key to a virtual table depends on whether the connection has used that table before, so replicas could differ.
-    /// And an extension does not expect its own statements to have other effects.
-    /// </summary>
-    private bool UsesTableOfExtension(StatementSummary summary)
-    {
-        using var keys = connection.CreateInternal(FindUsedVirtualTables);
-        keys.BindOptional(1, summary.Operation == "CREATE INDEX" ? summary.Table : null);
-        while (keys.Step())
-        {
-            var parent = keys.Text(0);
-            if (
-                options.Extensions.HasModule(VirtualTableDefinition.Parse(keys.Text(2)).Module)
-                && (
-                    parent.Length == keys.Text(1).Length
-                    || connection.Authorizer.IsUndeclaredShadow(parent)
-                    || StoredTables.IsShadow(connection, parent)
-                )
-            )
+            if (MustForgetSchema(run))
             {
-                return true;
+                schema.Reload();
+            }
+
+            if (run.StandsForFailure || (run.Failure is not null && run.Kind != InteractiveStatementKind.Read))
+            {
+                // A failed statement leaves the same state as its placeholder in the log: the earlier rowid, and 0 for changes().
+                connection.LastInsertId = run.RowidBefore;
+                _changeNothing.Run();
             }
         }
 
-        return false;
+        return Scope.Mode != ExecutionMode.Step ? new(result, run.Failure, run.Kind)
+            : run.Failure is { } failure ? new(null, failure with { Counters = CountersAfter(run, failure) }, run.Kind)
+            : new(result! with { LastInsertId = RowidForClient(run, result), Keys = null }, null, run.Kind);
     }
 
-    /// <summary>The summary is not enough, because SQLite compiles inserts when a statement first uses an R-Tree.</summary>
-    private static bool FreesSpace(StatementSummary summary, string sql) =>
-        summary.Operation == "DELETE"
-        || summary == StatementSummary.Vacuum
-        || (new SqlTokens(sql) is var tokens && (tokens.IsKeyword("DELETE") || tokens.IsKeyword("DROP")));
+    /// <summary>Whether SQLite's copy of the schema, or a virtual table, may now be in another state than on a replica.</summary>
+    private bool MustForgetSchema(RunningStatement run) =>
+        schema.IsTainted
+        || run.Prepared?.Kind.ChangesSchema() == true
+        || (run is { Failure: not null, Kind: InteractiveStatementKind.Write } && schema.HasWrittenVirtualTables)
+        || (run.IsRollbackToSavepoint && (schema.IsChangedByWrite || schema.HasWrittenVirtualTables));
 
-    private Failure? FindRefusal(StatementKind kind, string sql, bool isTransaction, WriteRights rights) =>
-        kind switch
+    /// <summary>Adds the keys that an insert has generated to its result, if they are needed.</summary>
+    private StatementResult AddKeys(RunningStatement run, StatementResult result)
+    {
+        if (run.InsertedTable is not { } table || (!Scope.Rights.FindsKeys && run.Statement.ExpectedKeys is null))
         {
-            StatementKind.Schema when rights.Role < TokenRole.Schema => TokenRoles.Refusal(
-                "Changing the schema",
-                TokenRole.Schema,
-                rights.Role
-            ),
-            StatementKind.RowWrite or StatementKind.TemporarySchema when rights.Role < TokenRole.Write => TokenRoles.Refusal(
-                "Changing rows",
-                TokenRole.Write,
-                rights.Role
-            ),
-            not StatementKind.Read when schema.Fault is { } fault => new(FailureCode.Conflict, $"{fault} Nothing was changed."),
-            StatementKind.Schema when !rights.MayChangeSchema => new(
-                FailureCode.NotMaster,
-                "Only the master may change the schema; send this statement to it."
-            ),
-            StatementKind.TemporarySchema when !isTransaction && !TemporarySchema.IsDrop(sql) => TemporarySchema.OutsideTransaction,
-            StatementKind.Read when !isTransaction => new(
-                FailureCode.BadRequest,
-                "The statement only reads; send it with command \"query\"."
-            ),
-            _ => null,
-        };
+            return result;
+        }
+
+        // An upsert may update the row that it has inserted tentatively, if another node has created that in the meantime.
+        var rowid = connection.Counters.InsertedRowid ?? (connection.WatchedRow is { IsUpdated: true } row ? row.Rowid : null);
+        var isHidden = Scope.Rights.FindsKeys && rowid is not null && connection.ReadTexts(FindRowidKey, table).Count == 0;
+        return result with { Keys = new(isHidden ? null : rowid, GeneratedKeys.ValuesOf(result)) { HasHiddenRowid = isHidden } };
+    }
 
     /// <summary>
-    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would get another order
-    /// in a restore, whose file has created these tables last.
+    /// The id in the result of a step. A client that does not learn a rowid has no conflict if another client takes that rowid first.
     /// </summary>
-    private Failure? SortStatistics() =>
-        connection.RunForClient("INSERT INTO main.sqlite_stat1 SELECT * FROM main.sqlite_stat1 ORDER BY tbl, rowid")
-        ?? connection.RunForClient(
-            "DELETE FROM main.sqlite_stat1 WHERE rowid <= (SELECT max(rowid) - count(*) / 2 FROM main.sqlite_stat1)"
-        );
+    private long RowidForClient(RunningStatement run, StatementResult result) =>
+        run.Kind != InteractiveStatementKind.Write ? 0
+        : Scope.Rights.FindsKeys ? result.Keys?.Rowid ?? 0
+        : result.LastInsertId;
 
-    /// <summary>Corrects the definition of a new object.</summary>
-    /// <returns>Why it is rejected, or null.</returns>
-    private Failure? Complete(StatementSummary summary, StatementKind kind, string sql) =>
-        summary switch
-        {
-            { Operation: "CREATE TABLE", Table: { } table } => CompleteTable(table, kind, sql),
-            { Operation: "CREATE INDEX", Table: { } index } when sql.Contains(VectorIndex.Function, StringComparison.OrdinalIgnoreCase) =>
-                VectorIndex.Complete(connection, index, kind == StatementKind.TemporarySchema, schema.Reload),
-            _ => null,
-        };
+    /// <summary>
+    /// SQLite keeps the last rowid of a failed statement. But one that has failed at a limit is not repeated, so it must not leave any.
+    /// </summary>
+    private SessionCounters? CountersAfter(RunningStatement run, Failure failure) =>
+        Counters is { } counters && !SeenResult.DependsOnData(failure)
+            ? counters with
+            {
+                LastInsertRowid = run.Statement.Counters?.LastInsertRowid,
+            }
+            : Counters;
 
-    /// <summary>Makes a new table the same on all replicas.</summary>
-    /// <returns>Why it is rejected, or null.</returns>
-    private Failure? CompleteTable(string table, StatementKind kind, string sql)
+    /// <summary>Gives each statement of an interactive transaction its own random numbers, because the log lacks the reads.</summary>
+    private void SeedStep(RunningStatement run)
     {
-        if (RandomColumnNames.Replace(connection, table, kind == StatementKind.TemporarySchema, sql))
+        if (Scope.IsInteractive)
         {
-            schema.Reload();
+            var ordinal = run.Kind == InteractiveStatementKind.Read ? run.Ordinals.Read : run.Ordinals.Write;
+            connection.SetTimeAndSeed(Scope.TimeMs, Scope.Seed, ordinal);
         }
-
-        return null;
     }
 
-    /// <summary>Adds a schema statement that had an effect to the captured changes.</summary>
-    private void CaptureSchemaChange(StatementSummary summary, string sql)
-    {
-        if (summary.Table is { } name && ChangedTable.IsInternal(name))
-        {
-            // ANALYZE has created its table.
-            return;
-        }
+    private Failure? FindOversizedStep() =>
+        Scope.IsInteractive && KeptBytesLeft < 0
+            ? new(
+                FailureCode.TooLarge,
+                $"The result exceeds the limit of {Scope.Rights.ResultBytesMax} bytes for a statement in an interactive "
+                    + "transaction; narrow it with WHERE, LIMIT or fewer columns."
+            )
+            : null;
 
-        changes.AddSchema(summary.Operation, summary.Table, sql);
-        if (summary is { Operation: "CREATE TABLE", Table: { } table })
-        {
-            changes.AddFirstRows(table);
-        }
+    private static bool IsQuery(RunningStatement run) =>
+        run.Kind != InteractiveStatementKind.Write && new StatementShape(run.Statement.Sql).Verb == "SELECT";
+
+    /// <summary>The summary is not enough, because SQLite compiles inserts when a statement first uses an R-Tree.</summary>
+    private static bool FreesSpace(PreparedStatement statement) =>
+        statement.Summary.Operation == "DELETE"
+        || statement.Summary == StatementSummary.Vacuum
+        || (new SqlTokens(statement.Sql) is var tokens && (tokens.IsKeyword("DELETE") || tokens.IsKeyword("DROP")));
+
+    /// <summary>Closes an <see cref="ExecutionScope"/>.</summary>
+    internal readonly struct OpenScope(StatementExecutor executor) : IDisposable
+    {
+        public void Dispose() => executor.Apply(null);
+    }
+
+    /// <summary>What is known about a statement on its way from <see cref="Run"/> to <see cref="Finish"/>.</summary>
+    /// <param name="RowidBefore">SQLite's last inserted rowid before it.</param>
+    private sealed record RunningStatement(Statement Statement, SeedOrdinals Ordinals, RowObserver? Observer, long RowidBefore)
+    {
+        public InteractiveStatementKind Kind = InteractiveStatementKind.Control;
+        public PreparedStatement? Prepared;
+        public SchemaChange? SchemaChange;
+        public bool IsRollbackToSavepoint;
+        public StatementResult? Result;
+        public Failure? Failure;
+
+        /// <summary>Whether it is <see cref="TransactionContext.Failed"/>.</summary>
+        public bool StandsForFailure => Statement.Sql.Length == 0;
+
+        /// <summary>The table into which it inserts rows, or null.</summary>
+        public string? InsertedTable =>
+            Prepared is { Kind: StatementKind.RowWrite, Summary.Operation: "INSERT" } ? Prepared.Summary.Table : null;
     }
 }
+
+/// <summary>The result of a statement on the writer.</summary>
+/// <param name="Result">Its result if it succeeded; otherwise null.</param>
+/// <param name="Failure">Why it failed, or null.</param>
+internal readonly record struct StatementOutcome(StatementResult? Result, Failure? Failure, InteractiveStatementKind Kind);
+
+/// <summary>What a statement of an interactive transaction did.</summary>
+internal enum InteractiveStatementKind
+{
+    Read,
+
+    /// <summary>A savepoint, or a statement that failed before it began.</summary>
+    Control,
+    Write,
+}
+
+/// <summary>
+/// Determines a statement's random numbers: its position among the logged statements, or, counted down from the end, among the reads.
+/// </summary>
+internal readonly record struct SeedOrdinals(int Write, int Read);

@@ -1,4 +1,3 @@
-using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Database.Writes;
@@ -7,13 +6,11 @@ namespace DistDb.Node.Database.Writes;
 /// The interactive transaction whose effects are present in the writer's SQLite transaction (docs/adr/0018). They are in a savepoint, which
 /// may be on top of an open entry, and are rolled back whenever the writer is needed for something else.
 /// </summary>
-/// <param name="interactive">Executes the transaction's statements.</param>
 internal sealed class TransactionSavepoint(
     Connection connection,
     WriterTransaction writerTransaction,
     WriteSavepoint savepoint,
     StatementExecutor statements,
-    InteractiveStatementExecutor interactive,
     WriterSchema schema
 )
 {
@@ -41,10 +38,7 @@ internal sealed class TransactionSavepoint(
     public StepOutcome Step(Statement statement, WriteRights rights, TimeSpan limit, bool isOnEntry)
     {
         var transaction = _current!;
-        var executed = transaction.Prepare(statement);
-        var failure = Run(executed, transaction.NextOrdinals, rights, limit, out var result, out var kind);
-        statements.RemoveLimits();
-        failure = failure is null ? null : failure with { Counters = CountersAfter(executed, failure) };
+        var (result, failure, kind) = Run(transaction, transaction.Prepare(statement), transaction.NextOrdinals, rights, limit);
         if (isOnEntry && failure?.Code == FailureCode.Timeout)
         {
             Suspend();
@@ -58,22 +52,16 @@ internal sealed class TransactionSavepoint(
             return new(null, failure, IsOver: true);
         }
 
-        // A read inserts nothing.
-        result =
-            failure is not null ? null
-            : kind == InteractiveStatementKind.Write ? result
-            : result! with { LastInsertId = 0 };
         var outcome = new StepOutcome(result, failure);
         transaction.Add(statement, outcome, kind, connection.LastInsertId, isFinal: transaction.HasTurn && !isOnEntry);
         return outcome;
     }
 
     /// <summary>Returns the parameters and columns of a statement of the transaction that is present.</summary>
-    public StepOutcome Describe(Statement statement)
+    public StepOutcome Describe(Statement statement, WriteRights rights)
     {
-        var description = statements.Describe(statement.Sql, out var failure);
-        schema.EndStep();
-        return new(description?.ToResult(), failure);
+        var (result, failure, _) = statements.Describe(_current!, statement, rights);
+        return new(result, failure);
     }
 
     /// <summary>Makes a transaction the one that is present: executes its statements again, unless it already is.</summary>
@@ -99,13 +87,11 @@ internal sealed class TransactionSavepoint(
         // It now follows those writes. With its old time, a client that polls for rows after the newest timestamp would miss its rows.
         var before = transaction.Context;
         transaction.Context = transaction.Version != version && timeMs > before.TimeMs ? before with { TimeMs = timeMs } : before;
-        interactive.ClearSavepoints();
-        statements.Begin(transaction.WithoutForeignKeys);
-        savepoint.Begin(new(0, transaction.Context.TimeMs, transaction.Context.Seed), 0);
+        statements.BeginTransaction(transaction.WithoutForeignKeys);
+        savepoint.Begin(0);
         _current = transaction;
         var failure = transaction.Version == version ? Repeat(transaction, rights) : Compare(transaction, version, rights, limit);
         failure ??= Check(transaction, rights);
-        statements.RemoveLimits();
         if (failure is not null)
         {
             transaction.Context = before;
@@ -132,8 +118,7 @@ internal sealed class TransactionSavepoint(
     {
         _current = null;
         savepoint.Rollback();
-        interactive.ClearSavepoints();
-        statements.End();
+        statements.EndTransaction();
         schema.EndInteractive();
         if (!connection.InTransaction)
         {
@@ -142,41 +127,19 @@ internal sealed class TransactionSavepoint(
         }
     }
 
-    /// <summary>
-    /// SQLite keeps the last rowid of a failed statement. But one that has failed at a limit is not repeated, so it must not leave any.
-    /// </summary>
-    private SessionCounters? CountersAfter(Statement statement, Failure failure) =>
-        connection.Counters.Values is { } counters && !SeenResult.DependsOnData(failure)
-            ? counters with
-            {
-                LastInsertRowid = statement.Counters?.LastInsertRowid,
-            }
-            : connection.Counters.Values;
-
     /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
     private Failure? Repeat(TransactionJournal transaction, WriteRights rights)
     {
-        statements.RemoveLimits(rights.Interruption);
+        using var scope = statements.Open(ExecutionScope.OfRepetition(transaction, rights.Interruption));
         long rowsAffected = 0;
         foreach (var (i, statement) in transaction.Statements.Index())
         {
-            if (
-                interactive.Run(
-                    transaction.Context,
-                    statement,
-                    new(i, i),
-                    new(MayChangeSchema: true),
-                    isLogged: true,
-                    out var result,
-                    out _
-                )
-                is not null
-            )
+            if (statements.Run(statement, new(i, i)).Result is not { } result)
             {
                 return TransactionJournal.Irreproducible;
             }
 
-            rowsAffected += result!.RowsAffected;
+            rowsAffected += result.RowsAffected;
         }
 
         return new WriteEffect(rowsAffected, connection.LastInsertId) == transaction.Effect ? null : TransactionJournal.Irreproducible;
@@ -185,24 +148,19 @@ internal sealed class TransactionSavepoint(
     /// <summary>Executes all steps on a new content, on which they may take any time.</summary>
     private Failure? Compare(TransactionJournal transaction, long version, WriteRights rights, TimeSpan limit)
     {
-        statements.SetLimits(limit, rights.ResultBytesMax, rights);
+        var started = connection.Runtime.Time.GetTimestamp();
         List<Statement> logged = new(transaction.Statements.Count);
         long? rowid = null;
         foreach (var step in transaction.Steps)
         {
             var statement = step.ContinuesRowid ? InteractiveStep.WithRowid(step.Statement, rowid) : step.Statement;
-            var left = connection.Limit.TimeLeft is { } time ? new(Math.Max(0, time.Ticks)) : limit;
-            var failure = Run(
-                step.Digest is null ? TransactionContext.Failed with { Counters = statement.Counters } : statement,
-                step.Ordinals,
-                rights,
-                left,
-                out var result,
-                out var kind
-            );
+            var spent = connection.Runtime.Time.GetElapsedTime(started);
+            var left = limit == Timeout.InfiniteTimeSpan ? limit : new(Math.Max(0, (limit - spent).Ticks));
+            var repeated = step.Digest is null ? TransactionContext.Failed with { Counters = statement.Counters } : statement;
+            var (result, failure, kind) = Run(transaction, repeated, step.Ordinals, rights, left);
             if (failure is { Code: FailureCode.Timeout or FailureCode.Overloaded })
             {
-                return TransactionJournal.Unfinished(step, failure);
+                return TransactionJournal.Unfinished(step, failure with { Counters = null });
             }
 
             if (failure is { Code: FailureCode.Forbidden or FailureCode.TooLarge } && step.IsRead)
@@ -215,7 +173,7 @@ internal sealed class TransactionSavepoint(
                 return transaction.Conflict(step);
             }
 
-            rowid = connection.Counters.Values is { } counters ? counters.LastInsertRowid : rowid;
+            rowid = (result?.Counters ?? failure?.Counters ?? statement.Counters) is { } counters ? counters.LastInsertRowid : rowid;
             if (!step.IsRead)
             {
                 logged.Add(step.HasFailed ? TransactionContext.Failed : statement);
@@ -252,30 +210,22 @@ internal sealed class TransactionSavepoint(
         return transaction.CheckFailure;
     }
 
-    private Failure? Run(
+    private StatementOutcome Run(
+        TransactionJournal transaction,
         Statement statement,
         SeedOrdinals ordinals,
         WriteRights rights,
-        TimeSpan limit,
-        out StatementResult? result,
-        out InteractiveStatementKind kind
+        TimeSpan limit
     )
     {
-        statements.SetLimits(limit, rights.ResultBytesMax, rights);
-        connection.Counters.Values = statement.Counters;
+        using var scope = statements.Open(ExecutionScope.OfStep(transaction, statement, rights, limit));
         try
         {
-            // Only the counters show which row a statement has inserted.
-            rights = rights with { FindsKeys = _current!.HidesRowids && statement.Counters is not null };
-            var failure = interactive.Run(_current.Context, statement, ordinals, rights, isLogged: false, out result, out kind);
-            schema.EndStep();
-            result = failure is null && rights.FindsKeys ? result! with { LastInsertId = result.Keys?.Rowid ?? 0, Keys = null } : result;
-            return failure;
+            return statements.Run(statement, ordinals);
         }
         catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
         {
-            (result, kind) = (null, InteractiveStatementKind.Control);
-            return writerTransaction.Reject(e);
+            return new(null, writerTransaction.Reject(e) with { Counters = statements.Counters }, InteractiveStatementKind.Control);
         }
     }
 }

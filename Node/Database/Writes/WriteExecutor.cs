@@ -9,7 +9,6 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="savepoint">Contains the current write.</param>
 /// <param name="operations">Null unless this is the cluster's file, which alone gets operations.</param>
-/// <param name="interactive">Executes statements of interactive transactions.</param>
 /// <param name="resultBytesMax">Maximum result bytes of a client's write.</param>
 /// <param name="size">Limits the size of the database.</param>
 internal sealed class WriteExecutor(
@@ -18,7 +17,6 @@ internal sealed class WriteExecutor(
     WriteSavepoint savepoint,
     OperationExecutor? operations,
     StatementExecutor statements,
-    InteractiveStatementExecutor interactive,
     long resultBytesMax,
     SizeLimit size
 ) : IDisposable
@@ -167,7 +165,7 @@ internal sealed class WriteExecutor(
             return known;
         }
 
-        savepoint.Begin(entry, ordinal);
+        savepoint.Begin(ordinal);
         if (operations!.Execute(operation, entry, rights) is { } failure)
         {
             savepoint.Rollback();
@@ -181,7 +179,7 @@ internal sealed class WriteExecutor(
 
     private WriteOutcome.Succeeded ExecuteFence(EntryContext entry, WriteCommand fence, int ordinal)
     {
-        savepoint.Begin(entry, ordinal);
+        savepoint.Begin(ordinal);
         _receipts.Store(fence, entry);
         savepoint.Release(entry);
         return new([_receipts.Read(fence.Offline!.Outbox).ToResult()], default);
@@ -190,20 +188,23 @@ internal sealed class WriteExecutor(
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
     {
         var bytesBefore = size.Begin(command);
-        savepoint.Begin(entry, ordinal, command);
-        statements.SetLimits(limit, resultBytesMax, rights);
+        savepoint.Begin(ordinal, command);
         var results = new StatementResult[command.Statements.Count];
-        var hasKeys = command.Offline?.TimeMs is not null;
-        var collectRows = command.Interactive is null && (!rights.DiscardsRows || command.IdempotencyKey is not null || hasKeys);
-        var failure = RunStatements(command, rights, collectRows, results)
-            ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null)
-            ?? (hasKeys ? GeneratedKeys.Compare(command, results, "Nothing was changed.") : null);
+        Failure? failure;
+        using (statements.Open(ExecutionScope.OfProposal(entry, command, ordinal, rights, limit, resultBytesMax)))
+        {
+            failure = RunStatements(command, results)
+                ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null)
+                ?? (command.Offline?.TimeMs is null ? null : GeneratedKeys.Compare(command, results, "Nothing was changed."));
+
+            // The client of an interactive transaction already has the counters.
+            failure = failure is not null && command.Interactive is null ? failure with { Counters = statements.Counters } : failure;
+        }
+
         if (failure is not null)
         {
             savepoint.Rollback();
-
-            // The client of an interactive transaction already has the counters.
-            return new WriteOutcome.Failed(command.Interactive is null ? failure with { Counters = connection.Counters.Values } : failure);
+            return new WriteOutcome.Failed(failure);
         }
 
         var effect = Observe(results);
@@ -243,13 +244,14 @@ internal sealed class WriteExecutor(
         CancellationToken interruption
     )
     {
-        savepoint.Begin(entry, ordinal, command);
-        statements.RemoveLimits(interruption);
+        savepoint.Begin(ordinal, command);
         var results = new StatementResult[command.Statements.Count];
+        Failure? failure;
+        using (statements.Open(ExecutionScope.OfReplay(entry, command, ordinal, collectRows, interruption)))
+        {
+            failure = RunStatements(command, results);
+        }
 
-        // The stored result for an idempotency key includes the rows.
-        collectRows |= command.IdempotencyKey is not null;
-        var failure = RunStatements(command, new(MayChangeSchema: true), collectRows, results);
         if (failure is not null)
         {
             savepoint.Rollback();
@@ -267,49 +269,34 @@ internal sealed class WriteExecutor(
         return new WriteOutcome.Succeeded(results, effect);
     }
 
-    /// <summary>Executes a write's statements in order, up to the first that fails.</summary>
-    private Failure? RunStatements(WriteCommand command, WriteRights rights, bool collectRows, StatementResult[] results)
+    /// <summary>Executes a write's statements in the open scope, up to the first that fails.</summary>
+    private Failure? RunStatements(WriteCommand command, StatementResult[] results)
     {
-        interactive.ClearSavepoints();
-        statements.Begin(command.WithoutForeignKeys);
-        var dependent = DependentStatements.Of(command, statements);
+        statements.BeginTransaction(command.WithoutForeignKeys);
         try
         {
+            var dependent = command.Interactive is null ? DependentStatements.Of(command, statements) : null;
             for (var i = 0; i < results.Length; i++)
             {
-                var failure =
-                    command.Interactive is { } context
-                        ? interactive.Run(context, command.Statements[i], new(i, i), rights, isLogged: true, out results[i]!, out _)
-                    : dependent is not null ? dependent.Run(i, rights, collectRows, out results[i])
-                    : statements.Run(command.Statements[i], command.IsTransaction, rights, collectRows, out results[i]);
+                var (result, failure, _) = dependent?.Run(i) ?? statements.Run(command.Statements[i], new(i, i));
                 if (failure is not null)
                 {
                     return command.IsTransaction ? failure with { StatementIndex = i } : failure;
                 }
+
+                results[i] = result!;
             }
 
-            if (command.IsTransaction && TransactionSettings.FindUnused(command.Statements) is var (position, unused))
-            {
-                return PragmaRules.SettingOutsideTransaction(unused) with { StatementIndex = position };
-            }
-
-            // SQLite checks deferred foreign keys at COMMIT, where a violation would affect all writes of the entry.
-            if (!connection.HasForeignKeyViolation)
-            {
-                statements.DropTemporarySchema();
-
-                // A negative count would hide a violation of the next write, or fail the COMMIT after the writes were acknowledged.
-                connection.ResetForeignKeyViolations();
-                return null;
-            }
-
-            // As in SQLite, where the statement itself fails if it ends the transaction.
-            connection.Counters.Values = connection.Counters.Values is { } counters ? counters with { Changes = 0 } : null;
-            return TransactionSettings.ForeignKeyViolation;
+            return command.IsTransaction && TransactionSettings.FindUnused(command.Statements) is var (position, unused)
+                ? PragmaRules.SettingOutsideTransaction(unused) with
+                {
+                    StatementIndex = position,
+                }
+                : statements.CompleteTransaction();
         }
         finally
         {
-            statements.End();
+            statements.EndTransaction();
         }
     }
 

@@ -5,9 +5,9 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// The savepoint of a write, so that it can fail without affecting other writes of the entry.
-/// <para>The effect of a write must depend only on the content, the write and the entry's context. So before each write, the clock and the
-/// random numbers are set from the context. SQLite's last rowid and number of changes, which survive a rollback but not a restart, are
-/// set to 0 and 1. Replicas use the same savepoints as the leader, because full-text indexes write their data at savepoints.</para>
+/// <para>The effect of a write must depend only on the content, the write and the entry's context. SQLite's last rowid and number of changes
+/// survive a rollback but not a restart, so they are set to 0 and 1 before each write. Replicas use the same savepoints as the leader,
+/// because full-text indexes write their data at savepoints.</para>
 /// <para>A savepoint copies each changed page to a temporary file. So the first write of a transaction has none, unless virtual tables
 /// could notice that. If it fails, the transaction begins again.</para>
 /// </summary>
@@ -31,17 +31,8 @@ internal sealed class WriteSavepoint(
     /// <summary>Begins a write.</summary>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
     /// <param name="command">The write; null for an operation or an open interactive transaction.</param>
-    public void Begin(EntryContext entry, int ordinal, WriteCommand? command = null)
+    public void Begin(int ordinal, WriteCommand? command = null)
     {
-        if (command?.Offline is { } offline)
-        {
-            connection.SeedEntry(new(0, offline.TimeMs ?? entry.TimeMs, offline.Seed), 0);
-        }
-        else
-        {
-            connection.SeedEntry(entry, ordinal);
-        }
-
         _hasSavepoint =
             command is not { Interactive: null }
             || !transaction.IsEmpty

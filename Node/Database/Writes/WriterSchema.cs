@@ -39,8 +39,18 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// <summary>Whether the current write has changed the schema, or SQLite's copy of it.</summary>
     public bool IsChangedByWrite
     {
-        get => field || connection.Authorizer.HasSeenSchemaStatement;
+        get => field || IsTainted;
         private set;
+    }
+
+    /// <summary>
+    /// Whether a statement may have changed SQLite's copy of the schema, or a virtual table in memory, even if it has not changed the file.
+    /// Such a statement need not be in the log, so it must not affect later ones. <see cref="Forget"/> resets this.
+    /// </summary>
+    public bool IsTainted
+    {
+        get => field || connection.Authorizer.HasSeenSchemaStatement;
+        set;
     }
 
     /// <summary>Valid until the schema changes or is read again.</summary>
@@ -132,18 +142,6 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
         Forget();
     }
 
-    /// <summary>
-    /// Must be called after each request of an interactive transaction. A schema statement that was compiled but not executed is not in the
-    /// log, so it must not affect the results that the client sees before its commit.
-    /// </summary>
-    public void EndStep()
-    {
-        if (connection.Authorizer.HasSeenSchemaStatement && connection.InTransaction)
-        {
-            Reload();
-        }
-    }
-
     /// <summary>Ends a write, whether it succeeded or was rolled back to its savepoint.</summary>
     public void EndWrite(bool hasSucceeded)
     {
@@ -189,6 +187,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         ClearCaches();
         connection.ForgetSchema();
+        IsTainted = false;
         if (HasWrittenVirtualTables && !connection.InTransaction)
         {
             // The tables are closed now. After an error, an extension may have left a statement running, which prevents savepoints.

@@ -1,0 +1,187 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Changes;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Vectors;
+
+namespace DistDb.Node.Database.Writes;
+
+/// <summary>
+/// One execution of a schema statement. Afterwards it makes the new definitions the same on all replicas, and rejects those with which
+/// later writes could fail inside SQLite or differ between replicas. Create it right before the statement runs, because it compares the
+/// schema with that state.
+/// </summary>
+/// <param name="statement">The statement. It need not stay compiled.</param>
+/// <param name="isLegacyAlterTable">See <see cref="TransactionSettings.IsLegacyAlterTable"/>.</param>
+internal sealed class SchemaChange(
+    Connection connection,
+    WriterSchema schema,
+    DatabaseOptions options,
+    PreparedStatement statement,
+    bool isLegacyAlterTable
+)
+{
+    /// <summary>Selects the parents of foreign keys and the table of an index, if their names begin with that of a virtual table.</summary>
+    private const string FindUsedVirtualTables = """
+        SELECT used.name, v.name, v.sql
+        FROM (
+            SELECT f."table" AS name FROM sqlite_master AS t CROSS JOIN temp.pragma_foreign_key_list(t.name) AS f
+            WHERE t.type = 'table' AND t.sql LIKE '%REFERENCES%'
+            UNION SELECT tbl_name FROM sqlite_master WHERE type = 'index' AND name = ?1) AS used
+        CROSS JOIN sqlite_master AS v
+        WHERE v.type = 'table' AND v.rootpage = 0 AND v.name = substr(used.name, 1, length(v.name)) COLLATE NOCASE
+        """;
+
+    private readonly long _versionBefore = schema.ReadVersion(statement.Kind);
+    private readonly AlterTableCheck? _alterTable =
+        statement.Summary.Operation == "ALTER TABLE" && !isLegacyAlterTable ? new(connection, statement.Sql) : null;
+
+    private bool _hasChanged;
+
+    private bool IsTemporary => statement.Kind == StatementKind.TemporarySchema;
+
+    /// <summary>Whether a schema statement is <c>ANALYZE</c>. The first one is summarized as the creation of its table.</summary>
+    public static bool IsAnalyze(PreparedStatement statement) =>
+        statement is { Kind: StatementKind.Schema, Summary: { Operation: "ANALYZE" } or { Table: "sqlite_stat1" } };
+
+    /// <summary>Completes and checks the schema after the statement has succeeded.</summary>
+    /// <param name="mode">Unless the statement is replayed, it must also pass the checks that only the leader makes.</param>
+    /// <param name="freesSpace">Whether it drops something. That must stay possible in a schema that exceeds the limits.</param>
+    /// <returns>Why the statement must be rolled back, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public Failure? Check(ExecutionMode mode, bool freesSpace)
+    {
+        if (IsAnalyze(statement) && SortStatistics() is { } unsorted)
+        {
+            return unsorted;
+        }
+
+        _hasChanged = _versionBefore != schema.ReadVersion(statement.Kind);
+        var failure = schema.CheckChange()
+            ?? (_hasChanged ? Complete() : null)
+            ?? PortableSchema.Check(connection, statement.Sql, statement.Summary.Table)
+            ?? _alterTable?.Finish(schema.Reload);
+        if (mode != ExecutionMode.Replay)
+        {
+            var unreadable = CheckGeneratedColumns();
+            failure ??= unreadable ?? (freesSpace ? null : CheckLeaderRules());
+        }
+
+        // A check that was stopped may have come to another result than it would on a replica.
+        return connection.Limit.Exceeded ?? failure ?? (connection.Limit.HasPassed ? SqliteErrors.Interrupted : null);
+    }
+
+    /// <summary>Adds the statement to the captured changes if it had an effect. Call it after <see cref="Check"/> has passed.</summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void AddTo(ChangeCapture changes)
+    {
+        // The table that ANALYZE creates is internal.
+        if (!_hasChanged || IsTemporary || (statement.Summary.Table is { } name && ChangedTable.IsInternal(name)))
+        {
+            return;
+        }
+
+        changes.AddSchema(statement.Summary.Operation, statement.Summary.Table, statement.Sql);
+        if (statement.Summary is { Operation: "CREATE TABLE", Table: { } table })
+        {
+            changes.AddFirstRows(table);
+        }
+    }
+
+    /// <summary>
+    /// ANALYZE visits the tables in an order that depends on the internal ones. A write that reads the statistics would get another order
+    /// in a restore, whose file has created these tables last.
+    /// </summary>
+    private Failure? SortStatistics() =>
+        connection.RunForClient("INSERT INTO main.sqlite_stat1 SELECT * FROM main.sqlite_stat1 ORDER BY tbl, rowid")
+        ?? connection.RunForClient(
+            "DELETE FROM main.sqlite_stat1 WHERE rowid <= (SELECT max(rowid) - count(*) / 2 FROM main.sqlite_stat1)"
+        );
+
+    /// <summary>Corrects the definition of a new object.</summary>
+    /// <returns>Why it is rejected, or null.</returns>
+    private Failure? Complete()
+    {
+        if (
+            statement.Summary is { Operation: "CREATE TABLE", Table: { } table }
+            && RandomColumnNames.Replace(connection, table, IsTemporary, statement.Sql)
+        )
+        {
+            schema.Reload();
+        }
+
+        return
+            statement.Summary is { Operation: "CREATE INDEX", Table: { } index }
+            && statement.Sql.Contains(VectorIndex.Function, StringComparison.OrdinalIgnoreCase)
+            ? VectorIndex.Complete(connection, index, IsTemporary, schema.Reload)
+            : null;
+    }
+
+    /// <summary>
+    /// Verifications compile a table's generated columns without limits, so they must fit into the limits now. <c>ALTER TABLE</c> also
+    /// accepts a column that depends on itself, but then the table cannot be read, nor its file compacted.
+    /// </summary>
+    private Failure? CheckGeneratedColumns() =>
+        statement.Summary is { Operation: "CREATE TABLE" or "ALTER TABLE", Table: { } table }
+        && new SchemaCompiler(connection).FindReadError(table) is { } error
+        && error.StartsWith("generated column loop", StringComparison.Ordinal)
+            ? new(FailureCode.SqlError, error, SqliteErrors.Error)
+            : null;
+
+    /// <summary>The rules that only the leader applies, so that replicas with other settings and older backups still work.</summary>
+    private Failure? CheckLeaderRules()
+    {
+        if (connection.SchemaBytes > options.SchemaBytesMax)
+        {
+            return new(
+                FailureCode.TooLarge,
+                $"The schema would need more than {options.SchemaBytesMax} bytes of memory. Nothing was changed; drop or simplify "
+                    + "views, triggers or tables, or use several databases."
+            );
+        }
+
+        if (
+            statement.Summary.Operation == "ALTER TABLE"
+            && AlterTable.Parse(statement.Sql).NewName is { } name
+            && connection.Authorizer.IsUndeclaredShadow(name)
+        )
+        {
+            return new(FailureCode.Forbidden, $"The name \"{name}\" is reserved for an inner table of sqlite-vec; choose another one.");
+        }
+
+        return options.Extensions != SqliteExtensions.None && schema.HasVirtualTables && UsesTableOfExtension()
+            ? new(
+                FailureCode.Forbidden,
+                "A foreign key or index cannot refer to a virtual table of an extension, or to its inner tables. Nothing was changed; "
+                    + "remove it."
+            )
+            : null;
+    }
+
+    /// <summary>
+    /// SQLite's result for a key to a virtual table depends on whether the connection has used that table before, so replicas could differ.
+    /// And an extension does not expect its own statements to have other effects.
+    /// </summary>
+    private bool UsesTableOfExtension()
+    {
+        using var keys = connection.CreateInternal(FindUsedVirtualTables);
+        keys.BindOptional(1, statement.Summary.Operation == "CREATE INDEX" ? statement.Summary.Table : null);
+        while (keys.Step())
+        {
+            var parent = keys.Text(0);
+            if (
+                options.Extensions.HasModule(VirtualTableDefinition.Parse(keys.Text(2)).Module)
+                && (
+                    parent.Length == keys.Text(1).Length
+                    || connection.Authorizer.IsUndeclaredShadow(parent)
+                    || StoredTables.IsShadow(connection, parent)
+                )
+            )
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+}
