@@ -84,7 +84,7 @@ mutate borrower-behind $turns/BorrowedTurns.cs 'start, grant, limits' \
 mutate borrower-ahead $turns/BorrowedTurns.cs 'databases.PositionOf(database) == call.Turn.Position.Value' 'true'
 mutate borrows-before-upgrade $turns/BorrowedTurns.cs 'applied.Rules.Protocol >= ProtocolVersion.RowHashes' 'true'
 mutate borrower-has-own-seed $turns/BorrowedTurn.cs 'grant.Context' 'grant.Context with { Seed = 0 }'
-mutate turn-not-compared Database/Writes/TransactionSavepoint.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
+mutate turn-not-compared Database/Writes/TransactionSteps.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'

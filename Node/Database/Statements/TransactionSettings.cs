@@ -20,6 +20,9 @@ internal sealed class TransactionSettings(Connection connection, StatementCache 
     /// <summary>Whether <c>ALTER TABLE</c> behaves as before SQLite 3.26.</summary>
     public bool IsLegacyAlterTable { get; private set; }
 
+    /// <summary>Whether no setting is changed.</summary>
+    public bool AreDefault => !(_areForeignKeysOff || _areForeignKeysDeferred || IsLegacyAlterTable);
+
     /// <summary>Whether a statement changes one of these settings.</summary>
     public static bool IsChange(Pragma? pragma) =>
         pragma is { Argument: not null } && KnownPragmas.UseOf(pragma.Name) == PragmaUse.Transaction;

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Recomputing;
@@ -9,9 +10,11 @@ namespace DistDb.Node.Database.Writes;
 /// The only connection that changes a database file. Its lane uses it on one thread at a time. For each log entry it calls
 /// <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and finally <see cref="Commit"/>
 /// or <see cref="Rollback"/>.
-/// <para>Between entries it holds the file's write lock (<see cref="WriterTransaction"/>). The effects of one interactive
-/// transaction may be present then, or on top of a proposed entry (<see cref="TransactionSavepoint"/>).</para>
-/// <para>Its parts have no locks of their own, so only the writer may use them.</para>
+/// <para>The effects of one interactive transaction may be present between entries, or on top of a proposed one. They are rolled back
+/// whenever the writer is needed for something else. The <see cref="WriterStage"/> says what is open. Only <see cref="Move"/> changes it,
+/// and <see cref="CheckStage"/> compares it with the connection after each call.</para>
+/// <para><see cref="StatementExecutor"/> decides what a statement leaves behind in the connection. The writer's parts have no locks of
+/// their own, so only the writer may use them.</para>
 /// </summary>
 internal sealed class DatabaseWriter : IDisposable
 {
@@ -36,7 +39,7 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly FileCompactor _compactor;
     private readonly WriteSavepoint _savepoint;
     private readonly StatementExecutor _statements;
-    private readonly TransactionSavepoint _session;
+    private readonly TransactionSteps _steps;
     private readonly WriteExecutor _writes;
 
     // The writes that the leader has executed in the open entry. They are repeated if an interactive statement rolls them back.
@@ -47,8 +50,11 @@ internal sealed class DatabaseWriter : IDisposable
     private long _committedVersion;
     private long _discardedVersion = Interlocked.Read(ref _lastVersion) - 1;
 
+    private WriterStage _stage;
+
+    // The open entry, and the interactive transaction whose effects are present. The stage says whether there are any.
     private EntryContext _entry;
-    private bool _begun;
+    private TransactionJournal? _present;
 
     // The entry before the open one in this file. It may share the commit.
     private long _previousIndex;
@@ -79,7 +85,7 @@ internal sealed class DatabaseWriter : IDisposable
         _compactor = new(connection, _transaction, options.FreePercentMax);
         _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
         _statements = new(connection, _cache, _schema, _changes, _compactor, options, foreignKeys);
-        _session = new(connection, _transaction, _savepoint, _statements, _schema);
+        _steps = new(connection, _transaction, _statements);
         _writes = new(
             connection,
             _transaction,
@@ -105,10 +111,10 @@ internal sealed class DatabaseWriter : IDisposable
     /// <c>ON CONFLICT ROLLBACK</c> or <c>RAISE(ROLLBACK)</c>, after changing many pages, for lack of room, or in an entry that has
     /// written to a virtual table. The caller must call <see cref="Rollback"/> and execute the entry again without that write.
     /// </summary>
-    public bool TransactionLost => _begun && !_connection.InTransaction;
+    public bool TransactionLost => _stage == WriterStage.EntryLost;
 
     /// <summary>Whether an entry is open.</summary>
-    public bool HasEntry => _begun;
+    public bool HasEntry => _stage is not (WriterStage.Idle or WriterStage.Transaction or WriterStage.Closed);
 
     /// <inheritdoc cref="Connection.HasMoved"/>
     internal bool HasMoved => _connection.HasMoved;
@@ -147,7 +153,7 @@ internal sealed class DatabaseWriter : IDisposable
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
     /// <summary>Whether the effects of an interactive transaction are present.</summary>
-    internal bool HasInteractiveTransaction => _session.IsActive;
+    internal bool HasInteractiveTransaction => _stage is WriterStage.Transaction or WriterStage.TransactionOnEntry;
 
     /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
     private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
@@ -186,15 +192,10 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">Another process has locked the file, or the storage failed.</exception>
     public void Begin(EntryContext entry)
     {
-        RequireNoEntry();
+        Require(_stage is WriterStage.Idle or WriterStage.Transaction);
         RequireValid(entry, AppliedIndex);
         Suspend();
-        if (!_connection.InTransaction)
-        {
-            // SQLite releases the lock when it rolls back a transaction by itself.
-            _transaction.Begin();
-        }
-
+        LockAgain();
         if (_connection.HasMoved)
         {
             throw new DatabaseTamperedException(
@@ -203,8 +204,8 @@ internal sealed class DatabaseWriter : IDisposable
             );
         }
 
+        Move(WriterStage.Entry);
         (_previousIndex, _entry, _committedVersion) = (AppliedIndex, entry, _version);
-        (_begun, _session.HasRolledBackAll) = (true, false);
         _changeLog.HasChanges = false;
         try
         {
@@ -216,6 +217,8 @@ internal sealed class DatabaseWriter : IDisposable
             Rollback();
             throw;
         }
+
+        CheckStage();
     }
 
     /// <summary>
@@ -229,6 +232,7 @@ internal sealed class DatabaseWriter : IDisposable
         _changeLog.End(_entry, isNew: IsCreatedByEntry);
         (_previousIndex, _entry) = (_entry.Index, entry);
         _changeLog.Begin(_entry, _previousIndex, HasContent);
+        CheckStage();
     }
 
     /// <summary>Gives the open entry its position in the log, which the leader learns only after the execution.</summary>
@@ -236,8 +240,8 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="ReplayMismatchException">The entry had to be executed again, and had another effect.</exception>
     internal void Renumber(long index)
     {
-        RequireEntry();
         Restore(index);
+        RequireEntry();
         if (index != _entry.Index)
         {
             RequireValid(_entry with { Index = index }, _previousIndex);
@@ -245,6 +249,8 @@ internal sealed class DatabaseWriter : IDisposable
             _writes.Renumber(_entry, index);
             _entry = _entry with { Index = index };
         }
+
+        CheckStage();
     }
 
     /// <summary>On the leader, executes a client's write, completely or not at all.</summary>
@@ -264,7 +270,7 @@ internal sealed class DatabaseWriter : IDisposable
         }
         else if (_room.Run(rights, Run) is { } refusal)
         {
-            return new WriteOutcome.Failed(refusal);
+            outcome = new WriteOutcome.Failed(refusal);
         }
 
         if (outcome is WriteOutcome.Succeeded { Effect: var effect })
@@ -273,6 +279,7 @@ internal sealed class DatabaseWriter : IDisposable
             NoteChange();
         }
 
+        EndWrite();
         return outcome;
 
         long? Run() =>
@@ -304,7 +311,9 @@ internal sealed class DatabaseWriter : IDisposable
             return null;
         }
 
-        var failure = InSession(rights, () => new(null, _session.Resume(transaction, _version, ContentTimeMs, rights, limit))).Failure;
+        var failure = RunSteps(rights, () =>
+            MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : default
+        ).Failure;
         try
         {
             Restore(_entry.Index);
@@ -314,6 +323,7 @@ internal sealed class DatabaseWriter : IDisposable
         {
             // Nothing was proposed yet, so the caller can execute the other writes again.
             _transaction.Rollback();
+            EndWrite();
             return TransactionJournal.Irreproducible;
         }
     }
@@ -353,6 +363,7 @@ internal sealed class DatabaseWriter : IDisposable
         RequireEntry();
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
         NoteChange();
+        EndWrite();
         interruption.ThrowIfCancellationRequested();
 
         // An extension may have hidden the error. Then the outcome is not the write's, and must not count as a divergence.
@@ -373,10 +384,11 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal void CommitWithoutEntry(Action change)
     {
-        RequireNoEntry();
+        Require(_stage == WriterStage.Idle);
         change();
         _transaction.Commit();
         _transaction.Begin();
+        CheckStage();
     }
 
     /// <summary>
@@ -395,6 +407,7 @@ internal sealed class DatabaseWriter : IDisposable
             ReplaceChanges();
         }
 
+        CheckStage();
         return report;
     }
 
@@ -407,18 +420,19 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Commit()
     {
-        RequireEntry();
         Restore(_entry.Index);
+        RequireEntry();
         _executed.Clear();
         _changeLog.End(_entry, isNew: IsCreatedByEntry);
         _state.StoreApplied(_entry);
         _transaction.Commit();
         _changeLog.Ended(isCommitted: true);
-        _begun = false;
+        Move(WriterStage.Idle);
         _schema.EndEntry(isCommitted: true);
         _state.OnCommitted(_entry);
         _transaction.Begin();
         Cluster?.EndEntry(isCommitted: true);
+        CheckStage();
     }
 
     /// <summary>
@@ -461,7 +475,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Rollback()
     {
-        if (!_begun)
+        if (!HasEntry)
         {
             return;
         }
@@ -470,11 +484,12 @@ internal sealed class DatabaseWriter : IDisposable
         _transaction.Rollback();
         _executed.Clear();
         (_discardedVersion, _version) = (_version == _committedVersion ? _discardedVersion : _version, _committedVersion);
-        _begun = false;
+        Move(WriterStage.Idle);
         Cluster?.EndEntry(isCommitted: false);
         _changeLog.Ended(isCommitted: false);
         _schema.EndEntry(isCommitted: false);
         _transaction.Begin();
+        CheckStage();
     }
 
     /// <summary>Whether the database has anything other than internal tables.</summary>
@@ -504,23 +519,25 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public long? Checkpoint()
     {
-        RequireNoEntry();
+        Require(_stage is WriterStage.Idle or WriterStage.Transaction);
         Suspend();
 
         // SQLite does not allow it within a transaction.
         _transaction.Rollback();
         var isWhole = Wal.Checkpoint();
         _transaction.Begin();
+        CheckStage();
         return isWhole ? AppliedIndex : null;
     }
 
     /// <inheritdoc cref="WriteAheadLog.Restart"/>
     internal void RestartWal(Func<Action>? markReads)
     {
-        RequireNoEntry();
+        Require(_stage == WriterStage.Idle);
         _transaction.Rollback();
         Wal.Restart(markReads);
         _transaction.Begin();
+        CheckStage();
     }
 
     /// <summary>
@@ -533,8 +550,8 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public bool Compact()
     {
-        RequireNoEntry();
-        if (_session.IsActive || !_connection.InTransaction)
+        Require(_stage is WriterStage.Idle or WriterStage.Transaction);
+        if (HasInteractiveTransaction || !_connection.InTransaction)
         {
             // An interactive transaction would have to be executed again.
             return false;
@@ -560,25 +577,45 @@ internal sealed class DatabaseWriter : IDisposable
     /// <param name="limit">The time limit of the statement.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        InSession(rights, () =>
-            Resume(transaction, rights, limit) ?? _session.Step(statement, rights, _begun ? _onEntryMax : limit, _begun)
+        RunSteps(rights, () =>
+            Resume(transaction, rights, limit) ?? _steps.Step(transaction, statement, rights, HasEntry ? _onEntryMax : limit, HasEntry)
         );
 
     /// <summary>On the leader, executes the <see cref="TransactionJournal.Unchecked"/> statements of a transaction.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Check(TransactionJournal transaction, WriteRights rights, TimeSpan limit) =>
-        InSession(rights, () => Resume(transaction, rights, limit) ?? default);
+        RunSteps(rights, () => Resume(transaction, rights, limit) ?? default);
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
     /// <inheritdoc cref="Step" path="/param"/>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        InSession(rights, () => Resume(transaction, rights, limit) ?? _session.Describe(statement, rights));
+        RunSteps(rights, () => Resume(transaction, rights, limit) ?? _steps.Describe(transaction, statement, rights));
 
     /// <summary>Rolls back the effects of the current interactive transaction, if there is one, until it continues.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void Suspend() => _session.Suspend();
+    public void Suspend()
+    {
+        if (!HasInteractiveTransaction)
+        {
+            return;
+        }
+
+        Move(HasEntry ? WriterStage.Entry : WriterStage.Idle);
+        try
+        {
+            _savepoint.Rollback();
+        }
+        finally
+        {
+            _statements.EndTransaction();
+        }
+
+        _schema.EndInteractive();
+        LockAgain();
+        CheckStage();
+    }
 
     /// <summary>
     /// Releases the write lock after an unexpected exception. Only <see cref="Dispose"/> may follow, which would keep the lock if the
@@ -587,13 +624,14 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Abandon()
     {
+        Move(WriterStage.Closed);
         _transaction.Rollback();
     }
 
     /// <summary>Closes the file, and rolls back an open entry.</summary>
     public void Dispose()
     {
-        _begun = false;
+        Move(WriterStage.Closed);
         _cache.Dispose();
         _writes.Dispose();
         _size.Dispose();
@@ -637,21 +675,32 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>Executes statements of an interactive transaction. If they do not fit, the transaction is over.</summary>
-    private StepOutcome InSession(WriteRights rights, Func<StepOutcome> run)
+    private StepOutcome RunSteps(WriteRights rights, Func<StepOutcome> run)
     {
+        Require(_stage is not (WriterStage.EntryLost or WriterStage.Closed));
         StepOutcome outcome = default!;
         _size.Impose();
-        if (_room.Run(rights, Run) is not { } refusal)
+        if (_room.Run(rights, Run) is { } refusal)
         {
-            return outcome;
+            // The refusal may have interrupted the transaction's own rollback, before the writer forgot its schema.
+            Suspend();
+            _schema.EndInteractive();
+            LockAgain();
+            outcome = new(null, refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." }, IsOver: true);
         }
 
-        _session.End();
-        return new(null, refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." }, IsOver: true);
+        CheckStage();
+        return outcome;
 
         long? Run()
         {
+            // Even compiling a statement can make SQLite roll back, if it lacks memory. The next one must not run in autocommit mode.
             outcome = run();
+            if (outcome.IsOver || outcome.IsPostponed || !_connection.InTransaction)
+            {
+                Suspend();
+            }
+
             return null;
         }
     }
@@ -659,28 +708,66 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Makes the effects of a transaction present. Returns null, or the outcome of its request if that is not possible.</summary>
     private StepOutcome? Resume(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
-        if (!_session.IsPresent(transaction))
+        if (_present == transaction)
         {
-            // First, because it may roll back the entry.
-            Suspend();
+            return null;
         }
 
-        if (_begun && _session.HasRolledBackAll)
+        // This comes first, because it may roll back the entry.
+        Suspend();
+        if (_stage == WriterStage.EntryUndone)
         {
             return new() { IsPostponed = true };
         }
 
-        if (!_begun)
+        if (!HasEntry)
         {
             AcceptBasis(transaction);
         }
 
-        return _session.Resume(transaction, _version, ContentTimeMs, rights, _begun ? _onEntryMax : limit) switch
+        return MakePresent(transaction, rights, HasEntry ? _onEntryMax : limit) switch
         {
             null => null,
-            { Code: FailureCode.Timeout } when _begun => new() { IsPostponed = true },
+            { Code: FailureCode.Timeout } when HasEntry => new() { IsPostponed = true },
             var failure => new(null, failure, IsOver: true),
         };
+    }
+
+    /// <summary>Begins the savepoint of a transaction, and executes its earlier statements. Returns why they failed, or null.</summary>
+    private Failure? MakePresent(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
+    {
+        LockAgain();
+        _savepoint.Begin(ordinal: 0);
+        Move(HasEntry ? WriterStage.TransactionOnEntry : WriterStage.Transaction, transaction);
+        _statements.BeginTransaction(transaction.WithoutForeignKeys);
+        return _steps.Resume(transaction, _version, ContentTimeMs, rights, limit);
+    }
+
+    /// <summary>Takes the file's write lock again if SQLite has released it, which happens when it rolls back by itself.</summary>
+    private void LockAgain()
+    {
+        if (_connection.InTransaction)
+        {
+            return;
+        }
+
+        if (_stage == WriterStage.Entry)
+        {
+            Move(WriterStage.EntryUndone);
+        }
+
+        _transaction.Begin();
+    }
+
+    /// <summary>Notes whether a write has taken its whole entry with it.</summary>
+    private void EndWrite()
+    {
+        if (_stage == WriterStage.Entry && !_connection.InTransaction)
+        {
+            Move(WriterStage.EntryLost);
+        }
+
+        CheckStage();
     }
 
     /// <summary>Spares a transaction the comparison of its first reads if nothing was written since their snapshot.</summary>
@@ -698,7 +785,7 @@ internal sealed class DatabaseWriter : IDisposable
     private void Restore(long index)
     {
         Suspend();
-        if (!_session.HasRolledBackAll)
+        if (_stage != WriterStage.EntryUndone)
         {
             return;
         }
@@ -724,24 +811,48 @@ internal sealed class DatabaseWriter : IDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(entry.TimeMs, TimeMsMax, nameof(entry));
     }
 
-    private void RequireNoEntry()
+    /// <param name="present">The interactive transaction, if the next stage has one.</param>
+    private void Move(WriterStage next, TransactionJournal? present = null)
     {
-        if (_begun)
-        {
-            throw new InvalidOperationException($"Entry {_entry.Index} is still open.");
-        }
+        Require(
+            (_stage, next)
+                is
+                    (WriterStage.Idle, WriterStage.Entry or WriterStage.Transaction)
+                    or
+                    (WriterStage.Entry, WriterStage.TransactionOnEntry or WriterStage.EntryUndone or WriterStage.EntryLost)
+                    or
+                    (WriterStage.TransactionOnEntry, WriterStage.Entry)
+                    or
+                    (WriterStage.Transaction or WriterStage.Entry or WriterStage.EntryUndone or WriterStage.EntryLost, WriterStage.Idle)
+                    or
+                    (_, WriterStage.Closed),
+            "This change of the stage"
+        );
+        (_stage, _present) = (next, present);
     }
 
-    private void RequireEntry()
+    /// <summary>Checks that SQLite agrees with the stage, and that nothing is left of the statements that have just run.</summary>
+    private void CheckStage()
     {
-        if (!_begun)
-        {
-            throw new InvalidOperationException("No entry is open.");
-        }
+        // An idle writer may have lost the file's lock in a call that failed. The next one takes it again.
+        var agrees = _stage == WriterStage.Idle || _connection.InTransaction == (_stage != WriterStage.EntryLost);
+        Require(agrees, "This state of SQLite's transaction");
+        Require(!_statements.HasScope, "An open execution scope");
+        Require(HasInteractiveTransaction || !_statements.HasTransactionState, "A setting or savepoint of a client");
+    }
 
-        if (!_connection.InTransaction)
+    private void RequireEntry([CallerMemberName] string call = "") =>
+        Require(_stage == WriterStage.Entry && _connection.InTransaction, call);
+
+    /// <summary>
+    /// Unlike a broken invariant, this exception is a bug that stops only this database (ADR 44). Every replica executes the same
+    /// statements, so otherwise one tenant could stop all nodes.
+    /// </summary>
+    private void Require(bool isAllowed, [CallerMemberName] string what = "")
+    {
+        if (!isAllowed)
         {
-            throw new InvalidOperationException($"Entry {_entry.Index} was rolled back by SQLite; call Rollback and begin it again.");
+            throw new InvalidOperationException($"{what} is not allowed while the writer of {Path} is in the stage {_stage}.");
         }
     }
 

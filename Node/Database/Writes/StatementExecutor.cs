@@ -64,6 +64,13 @@ internal sealed class StatementExecutor(
     /// <summary>The client's counters after the last statement of the open scope; null if it has sent none.</summary>
     public SessionCounters? Counters => connection.Counters.Values;
 
+    /// <summary>Whether the connection has anything of an execution: a scope, its limits, or a client's permissions.</summary>
+    public bool HasScope =>
+        _scope is not null || connection.Limit is { IsBounded: true } or { IsArmed: true } || !connection.Authorizer.Bypass;
+
+    /// <summary>Whether the connection has a setting or a savepoint of a client's transaction.</summary>
+    public bool HasTransactionState => !_settings.AreDefault || !_savepoints.IsEmpty;
+
     private ExecutionScope Scope => _scope ?? throw new InvalidOperationException("A statement runs without an execution scope.");
 
     /// <summary>Begins the statements of a write or an interactive transaction. <see cref="EndTransaction"/> must follow.</summary>

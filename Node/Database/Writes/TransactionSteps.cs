@@ -3,52 +3,30 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The interactive transaction whose effects are present in the writer's SQLite transaction (docs/adr/0018). They are in a savepoint, which
-/// may be on top of an open entry, and are rolled back whenever the writer is needed for something else.
+/// Executes the statements of an open interactive transaction, for its client or again (docs/adr/0018). It has no state:
+/// <see cref="DatabaseWriter"/> has begun a savepoint for the transaction, and rolls that back if a result says that it is over.
 /// </summary>
-internal sealed class TransactionSavepoint(
-    Connection connection,
-    WriterTransaction writerTransaction,
-    WriteSavepoint savepoint,
-    StatementExecutor statements,
-    WriterSchema schema
-)
+internal sealed class TransactionSteps(Connection connection, WriterTransaction writerTransaction, StatementExecutor statements)
 {
     /// <summary>The time limit for checking a statement, which has taken a fraction of a second on the client's node.</summary>
     private static readonly TimeSpan _checkMax = TimeSpan.FromSeconds(10);
 
-    private TransactionJournal? _current;
-
-    /// <summary>Whether the database contains effects of an interactive transaction.</summary>
-    public bool IsActive => _current is not null;
-
-    /// <summary>
-    /// Set when the whole SQLite transaction is rolled back, including an entry below the savepoint. The owner resets it.
-    /// </summary>
-    public bool HasRolledBackAll { get; set; }
-
-    /// <summary>Whether the database contains the effects of this transaction.</summary>
-    public bool IsPresent(TransactionJournal transaction) => _current == transaction;
-
-    /// <summary>Executes a statement of the transaction that is present.</summary>
+    /// <summary>Executes the next statement of a transaction whose effects are present, and adds it to the journal.</summary>
     /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
     /// <param name="rights">The client's permissions, and its limit of result bytes.</param>
     /// <param name="limit">The time limit of the statement.</param>
     /// <param name="isOnEntry">Whether an entry is open. Then a statement that reaches its limit is only postponed.</param>
-    public StepOutcome Step(Statement statement, WriteRights rights, TimeSpan limit, bool isOnEntry)
+    public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit, bool isOnEntry)
     {
-        var transaction = _current!;
         var (result, failure, kind) = Run(transaction, transaction.Prepare(statement), transaction.NextOrdinals, rights, limit);
         if (isOnEntry && failure?.Code == FailureCode.Timeout)
         {
-            Suspend();
             return new() { IsPostponed = true };
         }
 
         if (!connection.InTransaction)
         {
             // After an interrupt or ON CONFLICT ROLLBACK, SQLite has rolled back the whole transaction.
-            Suspend();
             return new(null, failure, IsOver: true);
         }
 
@@ -57,74 +35,32 @@ internal sealed class TransactionSavepoint(
         return outcome;
     }
 
-    /// <summary>Returns the parameters and columns of a statement of the transaction that is present.</summary>
-    public StepOutcome Describe(Statement statement, WriteRights rights)
+    /// <summary>Returns the parameters and columns of a statement, in a transaction whose effects are present.</summary>
+    public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights)
     {
-        var (result, failure, _) = statements.Describe(_current!, statement, rights);
+        var (result, failure, _) = statements.Describe(transaction, statement, rights);
         return new(result, failure);
     }
 
-    /// <summary>Makes a transaction the one that is present: executes its statements again, unless it already is.</summary>
-    /// <param name="transaction">The transaction.</param>
+    /// <summary>Makes the effects of a transaction present, by executing its earlier statements again.</summary>
     /// <param name="version">The content. If it is new to the transaction, the results are compared with those that the client saw.</param>
     /// <param name="timeMs">The time of its last entry, in milliseconds since 1970 UTC.</param>
     /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
     /// <param name="limit">The time limit of that comparison.</param>
-    /// <returns>Why that failed, or null. After a failure, no transaction is present.</returns>
+    /// <returns>Why that failed, or null.</returns>
     public Failure? Resume(TransactionJournal transaction, long version, long timeMs, WriteRights rights, TimeSpan limit)
     {
-        if (_current == transaction)
-        {
-            return null;
-        }
-
-        Suspend();
-        if (!connection.InTransaction)
-        {
-            writerTransaction.Begin();
-        }
-
         // It now follows those writes. With its old time, a client that polls for rows after the newest timestamp would miss its rows.
         var before = transaction.Context;
         transaction.Context = transaction.Version != version && timeMs > before.TimeMs ? before with { TimeMs = timeMs } : before;
-        statements.BeginTransaction(transaction.WithoutForeignKeys);
-        savepoint.Begin(0);
-        _current = transaction;
         var failure = transaction.Version == version ? Repeat(transaction, rights) : Compare(transaction, version, rights, limit);
         failure ??= Check(transaction, rights);
         if (failure is not null)
         {
             transaction.Context = before;
-            Suspend();
         }
 
         return failure;
-    }
-
-    /// <inheritdoc cref="DatabaseWriter.Suspend"/>
-    public void Suspend()
-    {
-        if (_current is null)
-        {
-            return;
-        }
-
-        End();
-    }
-
-    /// <summary>Rolls back the transaction that is present, or ends one whose SQLite transaction was rolled back.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void End()
-    {
-        _current = null;
-        savepoint.Rollback();
-        statements.EndTransaction();
-        schema.EndInteractive();
-        if (!connection.InTransaction)
-        {
-            HasRolledBackAll = true;
-            writerTransaction.Begin();
-        }
     }
 
     /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
@@ -189,7 +125,7 @@ internal sealed class TransactionSavepoint(
     {
         while (transaction.CheckFailure is null && transaction.Unchecked.TryPeek(out var seen))
         {
-            var (result, failure, isOver) = Step(seen.Statement, rights, _checkMax, isOnEntry: false);
+            var (result, failure, isOver) = Step(transaction, seen.Statement, rights, _checkMax, isOnEntry: false);
             if (failure is not null && !SeenResult.DependsOnData(failure))
             {
                 var detail = $"The leader could not repeat {Statement.Quote(seen.Statement.Sql)}, and has rolled the transaction back.";

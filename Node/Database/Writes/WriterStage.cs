@@ -1,0 +1,29 @@
+namespace DistDb.Node.Database.Writes;
+
+/// <summary>What the SQLite transaction of a <see cref="DatabaseWriter"/> contains. docs/architecture.md lists the transitions.</summary>
+internal enum WriterStage
+{
+    /// <summary>Nothing. The transaction only keeps other programs from writing to the file.</summary>
+    Idle,
+
+    /// <summary>The effects of one interactive transaction, in a savepoint that is never released.</summary>
+    Transaction,
+
+    /// <summary>The writes of an open log entry.</summary>
+    Entry,
+
+    /// <summary>A proposed entry, and on top of it the effects of one interactive transaction.</summary>
+    TransactionOnEntry,
+
+    /// <summary>
+    /// Nothing, because an interactive transaction has made SQLite roll back the entry below it. That entry may be in the log already, so
+    /// the writer executes it again before its commit.
+    /// </summary>
+    EntryUndone,
+
+    /// <summary>Nothing, because a failed write has made SQLite roll back its whole entry. The caller must roll back too.</summary>
+    EntryLost,
+
+    /// <summary>The file is closed, or is about to be closed after a bug.</summary>
+    Closed,
+}
