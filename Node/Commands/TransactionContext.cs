@@ -11,6 +11,9 @@ namespace DistDb.Node.Commands;
 /// <param name="Seed">The seed of <c>random()</c> and <c>randomblob()</c>, combined with a statement's position.</param>
 internal sealed record TransactionContext(Guid Transaction, long TimeMs = 0, ulong Seed = 0)
 {
-    /// <summary>Represents a failed statement.</summary>
+    /// <summary>
+    /// Represents a failed statement. In the log it has the client's counters after the failure, because SQLite keeps the rowid of an
+    /// insert that has failed halfway. They appear only in the results, and have no effect on the database.
+    /// </summary>
     public static Statement Failed { get; } = new("", StatementParameters.None);
 }

@@ -365,6 +365,26 @@ public sealed class IsolationTests : IScenarioSetting
         StatementResult.CountersAfter(committed.Results)!.LastInsertRowid.Should().Be(6);
     }
 
+    // SQLite 3.53.4 keeps the rowid of a row that a failed statement has inserted and rolled back.
+    [ScenarioTheory]
+    [InlineData(false, 5)]
+    [InlineData(true, 6)]
+    public async Task The_final_rowid_is_that_of_an_insert_that_has_failed_halfway(bool isRepeated, long rowid)
+    {
+        const string Failing = "INSERT INTO t VALUES (NULL, 31), (NULL, 32), (1, 33)";
+        var transaction = Begin(nameof(TransactionMode.Concurrent), hidesIds: true);
+        var first = await StepAsync(transaction, "INSERT INTO t(value) VALUES (30)", SessionCounters.Initial);
+        (await StepAsync(transaction, Failing, first.Result!.Counters)).Failure!.Counters.Should().Be(new SessionCounters(5, 0));
+        if (isRepeated)
+        {
+            await WriteAsync("INSERT INTO t(value) VALUES (40)");
+        }
+
+        var committed = await CommitAsync(transaction);
+
+        StatementResult.CountersAfter(committed.Results).Should().Be(new SessionCounters(rowid, 0));
+    }
+
     [Scenario]
     public async Task A_transaction_with_many_reads_takes_the_turn_at_its_first_write()
     {

@@ -223,7 +223,14 @@ internal sealed class StatementExecutor(
             return true;
         }
 
-        return Scope.IsInteractive && run.StandsForFailure;
+        if (Scope.IsInteractive && run.StandsForFailure)
+        {
+            // If no write follows, the client gets these counters with its commit.
+            run.Result = new(0, connection.LastInsertId, null) { Counters = run.Statement.Counters };
+            return true;
+        }
+
+        return false;
 
         static bool IsStored(Pragma pragma) => KnownPragmas.UseOf(pragma.Name) == PragmaUse.Stored;
     }

@@ -130,7 +130,7 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
         else
         {
             var result = kind == InteractiveStatementKind.Write ? outcome.Result : null;
-            _statements.Add(outcome.Failure is null ? executed : TransactionContext.Failed);
+            _statements.Add(outcome.Failure is null ? executed : TransactionContext.Failed with { Counters = outcome.Failure.Counters });
             HasWritten |= result is not null;
             Effect = new(Effect.RowsAffected + (result?.RowsAffected ?? 0), lastInsertId);
         }

@@ -109,10 +109,11 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
                 return transaction.Conflict(step);
             }
 
-            rowid = (result?.Counters ?? failure?.Counters ?? statement.Counters) is { } counters ? counters.LastInsertRowid : rowid;
+            var counters = result?.Counters ?? failure?.Counters ?? statement.Counters;
+            rowid = counters is null ? rowid : counters.LastInsertRowid;
             if (!step.IsRead)
             {
-                logged.Add(step.HasFailed ? TransactionContext.Failed : statement);
+                logged.Add(step.HasFailed ? TransactionContext.Failed with { Counters = counters } : statement);
             }
         }
 
