@@ -385,6 +385,23 @@ public sealed class IsolationTests : IScenarioSetting
         StatementResult.CountersAfter(committed.Results).Should().Be(new SessionCounters(rowid, 0));
     }
 
+    [ScenarioTheory]
+    [InlineData(nameof(TransactionMode.Immediate), "PRAGMA defer_foreign_keys = ON")]
+    [InlineData(nameof(TransactionMode.Deferred), "PRAGMA defer_foreign_keys = ON|SELECT 1")]
+    [InlineData(nameof(TransactionMode.Concurrent), "PRAGMA foreign_keys = OFF|PRAGMA legacy_alter_table = ON|PRAGMA foreign_keys = ON")]
+    public async Task A_commit_may_follow_a_setting_that_no_write_has_used(string mode, string statements)
+    {
+        var transaction = Begin(mode);
+        foreach (var sql in statements.Split('|').Prepend("UPDATE t SET value = value + 1"))
+        {
+            await RunAsync(transaction, sql);
+        }
+
+        await CommitAsync(transaction);
+
+        (await ReadAsync(All)).Should().Be("11,21");
+    }
+
     [Scenario]
     public async Task A_transaction_with_many_reads_takes_the_turn_at_its_first_write()
     {

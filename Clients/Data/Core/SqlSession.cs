@@ -272,7 +272,13 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     {
         var (setting, isInTransaction) = (SettingOf(pragma.Name), !IsAutocommit);
         var isSet = pragma.IsOn != (setting == SessionSettings.WithoutForeignKeys);
-        UnusedSetting = isSet ? pragma : null;
+
+        // Within a transaction, defer_foreign_keys ends with the commit, so no client expects it to apply to a later call.
+        if (!(isInTransaction && setting == SessionSettings.DeferForeignKeys))
+        {
+            UnusedSetting = isSet ? pragma : null;
+        }
+
         if (isInTransaction && setting == SessionSettings.WithoutForeignKeys)
         {
             // SQLite ignores this within a transaction. But migrations that send it expect that DROP TABLE deletes no rows of other tables,

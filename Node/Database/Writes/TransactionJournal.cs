@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 
@@ -71,8 +72,15 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
     /// <summary>The statements whose results matter, in order.</summary>
     public IReadOnlyList<InteractiveStep> Steps => _steps;
 
-    /// <summary>The statements for the log: see <see cref="TransactionContext"/>.</summary>
+    /// <summary>The statements that restore its effects and settings: see <see cref="TransactionContext"/>.</summary>
     public IReadOnlyList<Statement> Statements => _statements;
+
+    /// <summary>
+    /// The statements for the log, if it is committed now. Settings after the last write are left out. They cannot affect anything, and
+    /// every replica would refuse a write that ends with one (<see cref="TransactionSettings.FindUnused"/>).
+    /// </summary>
+    public IReadOnlyList<Statement> LoggedStatements =>
+        _statements[..(_statements.FindLastIndex(statement => !TransactionSettings.IsChange(Pragma.Parse(statement.Sql))) + 1)];
 
     /// <summary>Approximate bytes of the steps.</summary>
     public long Bytes { get; private set; }

@@ -400,7 +400,7 @@ internal sealed class BatchExecutor(
 
         commit = commit with
         {
-            Statements = content!.Statements,
+            Statements = content!.LoggedStatements,
             Interactive = content.Context,
             Borrowed = null,
             WithoutForeignKeys = content.WithoutForeignKeys,

@@ -43,6 +43,17 @@ public sealed class SqlSessionTests
     }
 
     [Theory]
+    [InlineData("PRAGMA defer_foreign_keys = ON", "defer_foreign_keys")]
+    [InlineData("BEGIN; DELETE FROM t; PRAGMA defer_foreign_keys = ON", null)]
+    [InlineData("BEGIN; PRAGMA foreign_keys = OFF; PRAGMA defer_foreign_keys = ON", "foreign_keys")]
+    public void Setting_is_unused_only_if_it_would_outlast_the_transaction(string script, string? unused)
+    {
+        Run(script);
+
+        (_session.UnusedSetting?.Name).Should().Be(unused);
+    }
+
+    [Theory]
     [InlineData("", "BEGIN; SELECT 1; DELETE FROM t; COMMIT; DELETE FROM t", 2)]
     [InlineData("", "BEGIN; PRAGMA defer_foreign_keys = ON; DELETE FROM t; END", 2)]
     [InlineData("", "BEGIN; PRAGMA legacy_alter_table = ON; DELETE FROM t; COMMIT", null)]

@@ -156,7 +156,7 @@ public sealed class ConnectionOracleTests : IDisposable
         (_leader.Writer.Confirm(transaction, _master, _limit)?.Detail).Should().BeNull();
         var commit = new WriteCommand
         {
-            Statements = transaction.Statements,
+            Statements = transaction.LoggedStatements,
             IsTransaction = true,
             Interactive = transaction.Context,
         };

@@ -196,7 +196,7 @@ internal sealed class EffectScript : IDisposable
 
         var commit = new WriteCommand
         {
-            Statements = transaction.Statements,
+            Statements = transaction.LoggedStatements,
             IsTransaction = true,
             Interactive = transaction.Context,
             IdempotencyKey = KeyOf(options),

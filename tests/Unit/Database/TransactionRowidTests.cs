@@ -80,7 +80,7 @@ public sealed class TransactionRowidTests : IDisposable
         _database.Writer.Begin(_database.NextEntry());
         _database.Writer.Confirm(_transaction, _rights, Timeout.InfiniteTimeSpan).Should().BeNull();
         _database.Writer.Rollback();
-        var commit = _database.Transaction([.. _transaction.Statements]) with { Interactive = _transaction.Context };
+        var commit = _database.Transaction([.. _transaction.LoggedStatements]) with { Interactive = _transaction.Context };
         _database.Execute(commit).Should().BeOfType<WriteOutcome.Succeeded>();
     }
 }
