@@ -17,6 +17,66 @@ public sealed class SqlFeatureTests
     public async Task SQL_features_work_in_a_cluster()
     {
         await using var cluster = await ProcessCluster.StartOnAsync(TestSystem.Mixed, ["--timeout", "50s"]);
+        await ShouldAllWorkAsync(cluster);
+    }
+
+    /// <summary>Node 2 follows a leader of the other release. <c>tests/run.sh upgrade</c> provides the previous one.</summary>
+    [Theory]
+    [Trait("Suite", "upgrade")]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task SQL_features_have_the_same_effects_in_the_previous_release(bool isLeaderPrevious)
+    {
+        var previous = Environment.GetEnvironmentVariable("PREVIOUS_DISTDB") ?? throw Prerequisites.Missing("tests/run.sh upgrade");
+        await using var cluster = ProcessCluster.Create(2, _ => ["--timeout", "50s", "--slow-elections"]);
+        foreach (var node in cluster.Nodes.Where(node => (node.Id < 2) == isLeaderPrevious))
+        {
+            node.Executable = previous;
+        }
+
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        if (await cluster.FindLeaderAsync() == cluster[2])
+        {
+            (await cluster[2].StopAsync()).Should().Be(0);
+            await cluster.FindLeaderAsync();
+            await cluster.RestartAsync(cluster[2]);
+        }
+
+        await ShouldCommitTransactionsAsync(cluster, endsWithSetting: !isLeaderPrevious);
+        await ShouldAllWorkAsync(cluster);
+
+        (await cluster.FindLeaderAsync()).Id.Should().NotBe(2, "the leader must have the other release than node 2");
+        cluster.Logs.Should().NotContain("differs from the leader's");
+    }
+
+    /// <summary>The node of a transaction and its leader compare each result, and the log gets placeholders for failures.</summary>
+    private static async Task ShouldCommitTransactionsAsync(ProcessCluster cluster, bool endsWithSetting)
+    {
+        (await cluster.Master.ExecAsync("CREATE TABLE t(a UNIQUE, b)")).Status.Should().Be(200);
+        await cluster.ConvergeAsync();
+        foreach (var (node, mode) in cluster.Nodes.SelectMany(_ => (string[])["immediate", "deferred", "concurrent"], (n, m) => (n, m)))
+        {
+            var path = $"/transactions/{(await node.PostAsync("/transactions", $$"""{"mode":"{{mode}}"}""")).Json.GetProperty("id")}";
+            await RunAsync("INSERT INTO t VALUES (random(), strftime('%f')) RETURNING *", code: null);
+            await RunAsync("SELECT random(), last_insert_rowid(), changes()", code: null);
+            await RunAsync("INSERT INTO t VALUES (1, 0), (2, 0), (1, 0)", "constraint");
+            await RunAsync("INSERT INTO t VALUES (random(), last_insert_rowid() || changes())", code: null);
+            await RunAsync("INSERT INTO t VALUES (1, 0), (1, 0)", "constraint");
+            await RunAsync(endsWithSetting ? "PRAGMA defer_foreign_keys = ON" : "SELECT 1", code: null);
+            var commit = await node.PostAsync(path, """{"commit":true}""");
+            commit.IsOk.Should().BeTrue($"{mode} on node {node.Id} gave {commit.Text}");
+
+            async Task RunAsync(string query, string? code)
+            {
+                var answer = await node.PostAsync(path, JsonSerializer.Serialize(new { statements = new[] { new { query } } }));
+                (answer.IsOk ? null : answer.Code).Should().Be(code, $"{query} gave {answer.Text}");
+            }
+        }
+    }
+
+    private static async Task ShouldAllWorkAsync(ProcessCluster cluster)
+    {
         var features = SqlFeatures.All.Where(f => f.Module is null).ToList();
         await Parallel.ForEachAsync(
             Enumerable.Range(0, features.Count),
