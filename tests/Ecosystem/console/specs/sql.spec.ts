@@ -390,27 +390,6 @@ test('a link opens its query even if the page is about to update its URL', async
   await expect(page.getByRole('textbox', { name: 'SQL' })).toContainText('SELECT 3')
 })
 
-test('moves queries that an earlier version saved in the browser to the cluster', async ({ page, cluster }) => {
-  await open(page, cluster.url(1), 'sql')
-  await page.evaluate(() => {
-    const saved = [
-      { name: 'old', text: 'SELECT 1 AS old', database: 'main' },
-      { name: 'lost', text: 'SELECT 1', database: 'dropped_since' },
-    ]
-    localStorage.setItem('distdb.sql.saved', JSON.stringify(saved))
-  })
-  await page.reload()
-  await page.getByRole('button', { name: 'History', exact: true }).click()
-  await page.getByRole('tab', { name: 'Saved' }).click()
-  await page.getByRole('button', { name: 'Move to the cluster' }).click()
-  await expect(page.getByRole('button', { name: /SELECT 1 AS old/ })).toBeVisible()
-  await expect(page.getByText('The database "dropped_since" does not exist', { exact: false })).toBeVisible()
-  await expect(page.getByText('1 query is saved in this browser only')).toBeVisible()
-  await page.getByRole('button', { name: 'Delete', exact: true }).click()
-  await expect(page.getByRole('button', { name: 'Move to the cluster' })).toHaveCount(0)
-  await page.request.delete(`${cluster.url(1)}/saved-queries?name=old`)
-})
-
 test('the link to another node hands over the query history', async ({ page, cluster }) => {
   await open(page, cluster.url(0), 'sql')
   await write(page, "SELECT 'only & here'")

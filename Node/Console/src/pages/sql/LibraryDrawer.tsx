@@ -1,15 +1,14 @@
-import { ActionIcon, Alert, Button, Drawer, Group, Tabs, Text } from '@mantine/core'
+import { ActionIcon, Button, Drawer, Group, Tabs, Text } from '@mantine/core'
 import { useEffect, useState, type ReactNode } from 'react'
 import type { SavedQuery } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { formatTime } from '../../format'
-import { InfoIcon, TrashIcon } from '../../icons'
-import { useAction } from '../../state/action'
+import { TrashIcon } from '../../icons'
 import type { QueryHistory } from '../../state/queryHistory'
 import { useSession } from '../../state/session'
-import { useLocalQueries, type SavedQueries } from './useSavedQueries'
+import type { SavedQueries } from './useSavedQueries'
 
 interface LibraryDrawerProps {
   history: QueryHistory
@@ -73,7 +72,6 @@ function SavedList({ saved, onOpen }: { saved: SavedQueries; onOpen: (query: Sav
   useEffect(saved.reload, [saved.reload])
   return (
     <>
-      {mayChange && <LocalQueriesNotice saved={saved} />}
       <ErrorAlert error={saved.error} />
       {saved.queries.length === 0 && saved.error === null && (
         <EmptyState title="No saved queries">
@@ -103,31 +101,6 @@ function SavedList({ saved, onOpen }: { saved: SavedQueries; onOpen: (query: Sav
           This deletes the saved query for all users.
         </ConfirmDialog>
       )}
-    </>
-  )
-}
-
-/** Offers to move the queries that an earlier version saved in this browser. */
-function LocalQueriesNotice({ saved }: { saved: SavedQueries }) {
-  const local = useLocalQueries(saved)
-  const count = local.count === 1 ? '1 query is' : `${local.count} queries are`
-  const { isBusy, error, run } = useAction()
-  return (
-    <>
-      {local.count > 0 && (
-        <Alert color="blue" mb="sm" icon={<InfoIcon />} title={`${count} saved in this browser only`}>
-          <Text size="sm">In the cluster, all users of the database can open them.</Text>
-          <Group gap="xs" mt="xs">
-            <Button size="compact-xs" loading={isBusy} onClick={() => void run(local.upload)}>
-              Move to the cluster
-            </Button>
-            <Button size="compact-xs" variant="default" disabled={isBusy} onClick={local.clear}>
-              Delete
-            </Button>
-          </Group>
-        </Alert>
-      )}
-      <ErrorAlert error={error} />
     </>
   )
 }

@@ -1,5 +1,4 @@
 import type { SavedQuery } from '../../api/types'
-import { isArrayOf, useStored } from '../../components/useStored'
 import { useConnection } from '../../state/cluster'
 import { useGet } from '../../state/request'
 
@@ -30,45 +29,4 @@ export function useSavedQueries(): SavedQueries {
     },
     reload,
   }
-}
-
-/** A query that an earlier version of the console saved in this browser. */
-interface LocalQuery {
-  readonly name: string
-  readonly text: string
-  readonly database: string
-}
-
-export interface LocalQueries {
-  readonly count: number
-  /** Moves them to the cluster. If some fail, throws the first error, and these remain here. */
-  upload(): Promise<void>
-  clear(): void
-}
-
-/** The queries that an earlier version of the console saved in this browser. */
-export function useLocalQueries({ queries, save }: SavedQueries): LocalQueries {
-  const [local, setLocal] = useStored<LocalQuery[]>(
-    'distdb.sql.saved',
-    [],
-    isArrayOf<LocalQuery>({ name: ['string'], text: ['string'], database: ['string'] }),
-  )
-  const upload = async () => {
-    const errors: unknown[] = []
-    for (const query of local) {
-      const { name, text, database } = query
-      const isTaken = queries.some(q => q.name === name && q.database === database && q.query !== text)
-      try {
-        await save({ name: isTaken ? `${name} (2)` : name, query: text, database })
-        setLocal(all => all.filter(q => q.name !== name || q.database !== database))
-      } catch (error) {
-        errors.push(error)
-      }
-    }
-
-    if (errors.length > 0) {
-      throw errors[0]
-    }
-  }
-  return { count: local.length, upload, clear: () => setLocal(() => []) }
 }
