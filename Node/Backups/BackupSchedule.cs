@@ -219,7 +219,7 @@ internal sealed partial class BackupSchedule(
             }
 
             // A restore relies on the name's time, so it must not be before the last entry's, even if this node's clock is slow.
-            var name = BackupName.Of(snapshot.Databases[0].Backup) with { IsList = !snapshot.IsBeforeUpgrade };
+            var name = BackupName.Of(snapshot.Databases[0].Backup) with { IsList = true };
             name = time.GetUtcNow() is var now && now > name.MadeAt ? name with { MadeAt = now } : name;
             var existing = await target.ListAsync(cancellationToken);
             if (existing.LastOrDefault(b => b.Cluster is not null && b.Cluster == name.Cluster) is { } best && best.Index > name.Index)
@@ -231,13 +231,10 @@ internal sealed partial class BackupSchedule(
                 return false;
             }
 
-            // A node of version 0.4 would not see a list, and would delete the archived log that it needs.
-            var (list, bytes) = name.IsList
-                ? await store.WriteListAsync(snapshot, name, _list.Content, folder, cancellationToken)
-                : (null, await store.WriteArchiveAsync(snapshot, name, folder, cancellationToken));
+            var (list, bytes) = await store.WriteListAsync(snapshot, name, _list.Content, folder, cancellationToken);
             Volatile.Write(ref _newest, name);
             _lastFailure = FailureStatus.Resolve(_lastFailure);
-            var failed = list?.Databases.Where(database => database.Gap is not null).ToList() ?? [];
+            var failed = list.Databases.Where(database => database.Gap is not null).ToList();
             failed.ForEach(database => LogGap(database.Name, database.Gap!.Reason.TrimEnd('.')));
             var path = BackupSource.LocationIn(target.Name, name);
             LogMade(snapshot.Databases.Count - failed.Count, path, bytes, name.Index);

@@ -56,20 +56,6 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     public bool IsDoubted(ListedDatabase database) =>
         database.Gap is null && database.Node == node && copyIndexOf(database.Name) is not 0 and var index && index != database.CopyIndex;
 
-    /// <summary>Writes a backup as one tar archive, which version 0.4 can read. Returns its size.</summary>
-    /// <param name="folder">An empty folder for temporary files.</param>
-    public async Task<long> WriteArchiveAsync(IBackupSnapshot snapshot, BackupName name, string folder, CancellationToken cancellation)
-    {
-        foreach (var database in snapshot.Databases)
-        {
-            snapshot.Write(database, folder, cancellation);
-        }
-
-        TokenFile.Write(folder, snapshot.Tokens);
-        var archive = await BackupWriter.OfAsync([.. snapshot.Databases.Select(database => database.Backup)], folder, cancellation);
-        return await target.WriteAsync($"{name}", archive.Bytes, stream => archive.WriteToAsync(stream, cancellation), cancellation);
-    }
-
     /// <summary>Writes the objects of the databases that have changed, and then the list. A database that fails gets a gap.</summary>
     /// <param name="previous">The cluster's newest list, or null.</param>
     /// <param name="folder">An empty folder for temporary files.</param>

@@ -145,8 +145,6 @@ internal sealed class DatabaseBackups(
 
         public long? UploadIndex { get; init; }
 
-        public bool IsBeforeUpgrade => rules.Protocol < ProtocolVersion.RowHashes;
-
         public void Skip(DatabaseVersion database) => content.Release(database.Name);
 
         public string Write(DatabaseVersion database, string folder, CancellationToken cancellation)

@@ -28,9 +28,6 @@ internal interface IBackupSnapshot : IDisposable
     /// </summary>
     long? UploadIndex { get; }
 
-    /// <summary>Whether the cluster may have nodes of version 0.4, or return to that version.</summary>
-    bool IsBeforeUpgrade { get; }
-
     /// <summary>Releases a database that needs no backup. Call it before the first <see cref="Write"/>.</summary>
     void Skip(DatabaseVersion database);
 

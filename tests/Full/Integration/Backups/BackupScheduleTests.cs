@@ -1,6 +1,3 @@
-using System.Formats.Tar;
-using System.Security.Cryptography;
-using System.Text;
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Transfers;
@@ -18,18 +15,17 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-schedule-");
     private readonly TimerCountingTime _time = new(new(2026, 11, 28, 15, 59, 14, TimeSpan.Zero));
     private readonly FakeLogger<BackupSchedule> _notes = new();
+    private readonly Guid _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
     private readonly List<long> _pruned = [];
     private readonly List<BackupSchedule> _started = [];
     private bool _isReady = true;
     private bool _awaitsRestore;
-    private bool _isUpgraded;
     private string? _failing;
     private long? _uploadIndex;
     private long _copyIndex;
     private Failure? _failure;
     private Exception? _exception;
     private long _index = 7;
-    private Guid? _cluster;
     private bool _knowsCluster = true;
 
     private string Folder => Path.Combine(_place.FullName, "backups", "here");
@@ -38,7 +34,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
     private string[] Names =>
         Directory.Exists(Folder)
-            ? [.. Directory.GetFiles(Folder, "*.tar").Select(f => Path.GetFileName(f)!).Order(StringComparer.Ordinal)]
+            ? [.. Directory.GetFiles(Folder).Select(f => Path.GetFileName(f)!).Where(IsBackup).Order(StringComparer.Ordinal)]
             : [];
 
     public async ValueTask DisposeAsync()
@@ -83,26 +79,23 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task First_backup_is_made_immediately_with_checksums()
+    public async Task First_backup_is_made_immediately()
     {
         using var schedule = await StartAsync();
 
         await UntilWaitingAsync(1);
 
-        Names.Should().Equal("distdb-20261128T155914Z-7.tar");
+        Names.Should().Equal("distdb-20261128T155914Z-aaaaaaaa-7.list");
         if (!OperatingSystem.IsWindows())
         {
             File.GetUnixFileMode(Folder).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         }
 
-        Read(Names[0])
+        var list = BackupList.Read(Path.Combine(Folder, Names[0]))!;
+        list.Databases.Select(database => (database.Name, Read(database.Object!)))
             .Should()
-            .Equal(
-                ("SHA256SUMS", $"{Sum("content of a at 7")}  a.db\n{Sum("content of main at 7")}  main.db\n{Sum("[]")}  tokens.json\n"),
-                ("a.db", "content of a at 7"),
-                ("main.db", "content of main at 7"),
-                ("tokens.json", "[]")
-            );
+            .Equal(("a", "content of a at 7"), ("main", "content of main at 7"));
+        Read(list.Tokens).Should().Be("[]");
         LastNote().Should().StartWith("Information: Backed up 2 databases to " + Folder);
         Directory.GetFileSystemEntries(WorkFolder).Should().BeEmpty();
     }
@@ -132,9 +125,9 @@ public sealed class BackupScheduleTests : IAsyncDisposable
             .BeEquivalentTo([
                 .. others,
                 ".distdb-backup.lock",
-                "distdb-20261128T175914Z-9.tar",
-                "distdb-20261128T185914Z-10.tar",
-                "distdb-20261128T195914Z-11.tar",
+                "distdb-20261128T175914Z-aaaaaaaa-9.list",
+                "distdb-20261128T185914Z-aaaaaaaa-10.list",
+                "distdb-20261128T195914Z-aaaaaaaa-11.list",
             ]);
     }
 
@@ -152,7 +145,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         }
 
         await UntilWaitingAsync(4);
-        Names.Should().Equal("distdb-20261128T175914Z-7.tar", "distdb-20261128T185914Z-7.tar");
+        Names.Should().Equal("distdb-20261128T175914Z-aaaaaaaa-7.list", "distdb-20261128T185914Z-aaaaaaaa-7.list");
 
         _time.Advance(TimeSpan.FromDays(2));
         await UntilWaitingAsync(5);
@@ -199,7 +192,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         _time.Advance(_minute);
 
         await UntilWaitingAsync(2);
-        Names.Should().Equal("distdb-20261128T160414Z-7.tar");
+        Names.Should().Equal("distdb-20261128T160414Z-aaaaaaaa-7.list");
     }
 
     [Fact]
@@ -275,7 +268,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [InlineData("bbbbbbbb", 1)]
     public async Task Only_a_backup_of_this_cluster_delays_the_next_one(string recent, int madeCount)
     {
-        (_cluster, _knowsCluster) = (new("aaaaaaaa-0000-0000-0000-000000000000"), false);
+        _knowsCluster = false;
         Directory.CreateDirectory(Folder);
         File.WriteAllText(Path.Combine(Folder, $"distdb-20261128T155900Z-{recent}-5.tar"), "");
         using var schedule = await StartAsync();
@@ -291,7 +284,6 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [Fact]
     public async Task Backup_with_an_earlier_entry_does_not_replace_the_best_one()
     {
-        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
         Directory.CreateDirectory(Folder);
         File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-aaaaaaaa-50.tar"), "");
         using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
@@ -307,7 +299,6 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [InlineData("50")]
     public async Task Backup_from_a_fast_clock_does_not_make_the_best_one_expire(string other)
     {
-        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
         Directory.CreateDirectory(Folder);
         File.WriteAllText(Path.Combine(Folder, $"distdb-20300101T000000Z-{other}.tar"), "");
         using var schedule = await StartAsync(keptCount: 1);
@@ -316,13 +307,12 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         _time.Advance(_hour);
         await UntilWaitingAsync(1);
 
-        Names.Should().Equal("distdb-20261128T165914Z-aaaaaaaa-7.tar");
+        Names.Should().Equal("distdb-20261128T165914Z-aaaaaaaa-7.list");
     }
 
     [Fact]
     public async Task Best_backup_of_another_cluster_is_kept()
     {
-        _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
         Directory.CreateDirectory(Folder);
         File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-bbbbbbbb-5.tar"), "");
         File.WriteAllText(Path.Combine(Folder, "distdb-20210101T000000Z-bbbbbbbb-2.tar"), "");
@@ -330,13 +320,12 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
         await UntilWaitingAsync(1);
 
-        Names.Should().Equal("distdb-20200101T000000Z-bbbbbbbb-5.tar", "distdb-20261128T155914Z-aaaaaaaa-7.tar");
+        Names.Should().Equal("distdb-20200101T000000Z-bbbbbbbb-5.tar", "distdb-20261128T155914Z-aaaaaaaa-7.list");
     }
 
     [Fact]
     public async Task Database_that_fails_is_reported_and_keeps_the_archive_until_it_succeeds()
     {
-        (_isUpgraded, _cluster) = (true, Guid.NewGuid());
         using var schedule = await StartAsync(keptCount: 1);
         await UntilWaitingAsync(1);
         foreach (var (failing, noteCount) in new[] { ("a", 3), ("a", 5), ("a", 7), (null, 8) })
@@ -353,14 +342,14 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Last_archive_before_an_upgrade_is_kept_while_one_of_its_databases_fails()
+    public async Task Tar_archive_is_kept_while_one_of_its_databases_fails()
     {
-        _cluster = Guid.NewGuid();
+        AddTarArchive();
         using var schedule = await StartAsync(keptCount: 1);
-        await UntilWaitingAsync(1);
-        foreach (var (failing, noteCount) in new[] { ("a", 3), ("a", 5), (null, 6) })
+        await UntilWaitingAsync(0);
+        foreach (var (failing, noteCount) in new[] { ("a", 2), ("a", 4), (null, 5) })
         {
-            (_isUpgraded, _failing, _index) = (true, failing, _index + 1);
+            (_failing, _index) = (failing, _index + 1);
             _time.Advance(_hour);
             await UntilWaitingAsync(noteCount);
             Directory.GetFiles(Folder, "*.tar").Should().HaveCount(failing is null ? 0 : 1);
@@ -373,9 +362,16 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [InlineData(true, false)]
     public async Task Database_that_fails_keeps_an_older_backup_if_its_last_one_is_unusable(bool isOlderList, bool isListDamaged)
     {
-        (_isUpgraded, _cluster) = (isOlderList, Guid.NewGuid());
-        await BackUpOnceAsync(keptCount: 2);
-        _isUpgraded = true;
+        if (isOlderList)
+        {
+            await BackUpOnceAsync(keptCount: 2);
+        }
+        else
+        {
+            AddTarArchive();
+            _time.Advance(_hour);
+        }
+
         var last = await BackUpOnceAsync(keptCount: 2);
         if (isListDamaged)
         {
@@ -399,7 +395,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [Fact]
     public async Task Archive_keeps_the_start_of_an_upload_that_spans_the_last_good_backup_of_a_database()
     {
-        (_isUpgraded, _cluster, _uploadIndex) = (true, Guid.NewGuid(), 3);
+        _uploadIndex = 3;
         await BackUpOnceAsync();
         await BackUpOnceAsync();
         (_failing, _uploadIndex) = ("a", null);
@@ -414,7 +410,6 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [Fact]
     public async Task Node_that_was_repaired_makes_its_next_backup_at_once()
     {
-        (_isUpgraded, _cluster) = (true, Guid.NewGuid());
         using var first = await StartAsync();
         await UntilWaitingAsync(1);
         await first.StopAsync(default);
@@ -427,19 +422,15 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         second.NextAt.Should().Be(_time.GetUtcNow() + _hour);
     }
 
-    private static string Sum(string content) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(content)));
+    private static bool IsBackup(string name) => Path.GetExtension(name) is ".list" or ".tar";
 
-    private List<(string Name, string Content)> Read(string name)
+    private string Read(BackupObject stored) => File.ReadAllText(Path.Combine(Folder, stored.Name));
+
+    /// <summary>Puts a backup of the current entry into the folder, with the name that a download from <c>GET /backup</c> has.</summary>
+    private void AddTarArchive()
     {
-        using var tar = new TarReader(File.OpenRead(Path.Combine(Folder, name)));
-        List<(string, string)> files = [];
-        while (tar.GetNextEntry() is { } entry)
-        {
-            using var text = new StreamReader(entry.DataStream!);
-            files.Add((entry.Name, text.ReadToEnd()));
-        }
-
-        return files;
+        Directory.CreateDirectory(Folder);
+        File.WriteAllText(Path.Combine(Folder, $"distdb-20261128T155914Z-aaaaaaaa-{_index}.tar"), $"content of a at {_index++}");
     }
 
     private async Task<BackupSchedule> StartAsync(int keptCount = 24, TimeSpan? keptAge = null, IBackupTarget? target = null)
@@ -450,7 +441,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
             options,
             target,
             new(target, keys: null, node: 0, _ => _copyIndex, WorkFolder),
-            () => _knowsCluster ? _cluster ?? Guid.AllBitsSet : Guid.Empty,
+            () => _knowsCluster ? _cluster : Guid.Empty,
             () => _isReady,
             PinAsync,
             WorkFolder,
@@ -487,7 +478,6 @@ public sealed class BackupScheduleTests : IAsyncDisposable
             .. names.Select(name => new DatabaseVersion(new(name, _index, 0, _cluster, true), 0, _index, _copyIndex)),
         ])
         {
-            IsBeforeUpgrade = !_isUpgraded,
             UploadIndex = _uploadIndex,
             OnWrite = name => _ = name == _failing ? throw new IOException("It is damaged.") : 0,
         };

@@ -11,8 +11,6 @@ internal sealed class FakeSnapshot(IReadOnlyList<DatabaseVersion> databases) : I
 
     public TokenSet Tokens => TokenSet.Empty;
 
-    public bool IsBeforeUpgrade { get; init; }
-
     public long? UploadIndex { get; init; }
 
     /// <summary>Called with a database's name before its backup is written.</summary>
