@@ -169,10 +169,20 @@ internal sealed class ArchivePlan
     private void Keep(ArchivedEntry archived, WriteBatch? batch, Func<string, bool> isWanted)
     {
         var names = (batch?.Writes ?? []).Select(write => DatabaseOf(write.Command)).OfType<string>().Distinct().Where(isWanted).ToList();
-        if (names.Count > 0)
+        if (names.Count == 0)
         {
-            _spool.Add(archived, names);
+            return;
         }
+
+        if (!batch!.IsSupported)
+        {
+            throw new PointInTimeException(
+                $"Entry {archived.Entry.Index} of the archive uses the protocol of DistDb 0.4, which is no longer supported. Use a later "
+                    + "backup, or restore this point with DistDb 0.5.0."
+            );
+        }
+
+        _spool.Add(archived, names);
     }
 
     /// <summary>The database that <see cref="ArchiveReplay"/> changes for a write; null for none.</summary>

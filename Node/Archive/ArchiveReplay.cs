@@ -283,9 +283,7 @@ internal sealed class ArchiveReplay : IDisposable
             return $"one of its writes fails here ({error.Detail.TrimEnd('.')}). The nodes may have used other extensions. {advice}";
         }
 
-        // In entries of old versions, which wrote several databases, the difference may have been in another one.
-        var isComparable = entry.Outcomes.Count == batch.Writes.Count;
-        return isComparable && entry.Difference != archived.Overruled && !HadOutdatedLeader(archived, batch)
+        return entry.Difference != archived.Overruled && !HadOutdatedLeader(archived, batch)
             ? "its result here is not theirs. The backup, the extensions or the SQLite version may not match the cluster's."
             : null;
     }

@@ -7,5 +7,5 @@ namespace DistDb.Node.Archive;
 /// recorded; otherwise null.</param>
 /// <param name="Sqlite">The fingerprint of the SQLite library that executed the entry.</param>
 /// <param name="Extensions">The fingerprint of the SQLite extensions with which the node applied an overruled entry. Null for other
-/// entries, and if it is unknown: the node was restarted before it archived the entry, or is older than version 0.4.</param>
+/// entries, and if it is unknown because the node was restarted before it archived the entry.</param>
 internal readonly record struct ArchivedEntry(Entry Entry, ulong? Overruled, string Sqlite, string? Extensions);

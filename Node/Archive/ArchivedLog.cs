@@ -190,7 +190,7 @@ internal sealed class ArchivedLog
         using var connection = PlainSqlite.Open(_downloads.Require(piece), SqliteOpenMode.ReadOnly);
         var sqlite = ReadHead(piece, connection);
 
-        // Segments of version 0.3 have the same format, but lack this column.
+        // Segments of 0.3 lack this column. They are not damaged, and their entries are refused later with better advice.
         var hasExtensions = PlainSqlite.Texts(connection, "SELECT name FROM pragma_table_info('entries')").Contains("extensions");
         using var select = connection.CreateCommand();
         select.CommandText =

@@ -82,8 +82,6 @@ internal enum MoveStep : byte
 /// <param name="Step">The change.</param>
 internal sealed record MoveOperation(string Name, Guid Id, MoveStep Step) : Operation
 {
-    public override int Protocol => Step == MoveStep.TakeBack ? ProtocolVersion.RowHashes : ProtocolVersion.First;
-
     /// <summary>For <see cref="MoveStep.Fence"/>, the id of the target.</summary>
     public Guid OtherCluster { get; init; }
 

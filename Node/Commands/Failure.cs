@@ -147,7 +147,7 @@ internal sealed record Failure(FailureCode Code, string Detail, int? SqliteCode 
     /// <summary>For <see cref="FailureCode.Moved"/>, the <see cref="DatabaseMove.Address"/>; otherwise null.</summary>
     public string? Address { get; init; }
 
-    /// <summary>The code for messages and files that version 0.4 may read, which lacks <see cref="FailureCode.Internal"/>.</summary>
+    /// <summary>The code in messages and files, whose formats store <see cref="FailureCode.Internal"/> as an SQL error.</summary>
     public FailureCode ToCompatibleCode() => Code == FailureCode.Internal ? FailureCode.SqlError : Code;
 
     /// <summary>The reason for a node's log. Errors about a statement can quote its values, which only its client may see.</summary>

@@ -1,7 +1,11 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>The content of a log entry. An entry without data is Raft's own no-op.</summary>
-internal abstract record LogCommand;
+internal abstract record LogCommand
+{
+    /// <summary>Whether this release implements the rules by which the command was written. Otherwise it must not be applied.</summary>
+    public abstract bool IsSupported { get; }
+}
 
 /// <summary>The first command in a cluster's log. It sets the id that distinguishes its nodes from those of other clusters.</summary>
 /// <param name="ClusterId">Random; never changes.</param>
@@ -12,7 +16,11 @@ internal sealed record BootstrapCommand(Guid ClusterId, string? Sqlite) : LogCom
     public SchemaPolicy SchemaPolicy { get; init; }
 
     /// <summary>The cluster's first <see cref="ProtocolVersion"/>. A recovered cluster keeps its own if that is newer.</summary>
-    public int Protocol { get; init; } = ProtocolVersion.First;
+    public int Protocol { get; init; } = ProtocolVersion.Oldest;
+
+    /// <inheritdoc/>
+    /// <remarks>A recovery by 0.5.0 stores no version, because the cluster keeps the one that it has.</remarks>
+    public override bool IsSupported => Protocol >= ProtocolVersion.Oldest || Sqlite is null;
 }
 
 /// <summary>
@@ -51,7 +59,16 @@ internal sealed record WriteBatch(long TimeMs, ulong Seed, IReadOnlyList<LoggedW
     /// The <see cref="ProtocolVersion"/> by whose rules the leader has executed it. Each entry names its own, because lanes apply their
     /// entries independently of the cluster's state, and a restore has no such state.
     /// </summary>
-    public int Protocol { get; init; } = ProtocolVersion.First;
+    public int Protocol { get; init; } = ProtocolVersion.Oldest;
+
+    /// <inheritdoc/>
+    /// <remarks>
+    /// These operations have the same effect in all versions. Even in a new cluster, 0.5.0 stores no version for the promotion after a
+    /// recovery, or for the database that marks a restore. The change to its protocol is the last entry that has the previous one.
+    /// </remarks>
+    public override bool IsSupported =>
+        Protocol >= ProtocolVersion.Oldest
+        || Writes is [{ Command.Operation: PromoteOperation or CreateDatabaseOperation or UseProtocolOperation }];
 }
 
 /// <summary>A write in a batch, with its effect on the leader.</summary>

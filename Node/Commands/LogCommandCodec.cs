@@ -111,7 +111,7 @@ internal static class LogCommandCodec
         switch (command)
         {
             case BootstrapCommand bootstrap:
-                var hasProtocol = bootstrap.Protocol != ProtocolVersion.First;
+                var hasProtocol = bootstrap.Protocol != ProtocolVersion.Unmarked;
                 writer.WriteByte(hasProtocol ? KindBootstrapWithProtocol : KindBootstrap);
                 writer.WriteRaw(bootstrap.ClusterId.ToByteArray());
                 writer.WriteOptionalText(bootstrap.Sqlite);
@@ -138,7 +138,7 @@ internal static class LogCommandCodec
         var reader = new WireReader(bytes);
         LogCommand command = reader.ReadByte() switch
         {
-            KindBootstrap => ReadBootstrap(ref reader),
+            KindBootstrap => ReadBootstrap(ref reader) with { Protocol = ProtocolVersion.Unmarked },
             KindBootstrapWithProtocol => ReadBootstrap(ref reader) with { Protocol = ReadProtocol(ref reader) },
             KindWriteBatch => ReadBatch(ref reader, isForHistory: false)!,
             var kind => throw new InvalidDataException($"Unknown log entry kind {kind}; it may have been written by a newer version."),
@@ -513,7 +513,7 @@ internal static class LogCommandCodec
         new(new Guid(reader.ReadRaw(16)), reader.ReadOptionalText()) { SchemaPolicy = (SchemaPolicy)reader.ReadByte() };
 
     private static int ReadProtocol(ref WireReader reader) =>
-        reader.ReadInt32() is var version && version is >= ProtocolVersion.First and <= ProtocolVersion.Current
+        reader.ReadInt32() is var version && version is >= ProtocolVersion.Unmarked and <= ProtocolVersion.Current
             ? version
             : throw new InvalidDataException($"Unknown protocol version {version}; it may have been written by a newer version.");
 
@@ -684,7 +684,7 @@ internal static class LogCommandCodec
         writer.WriteSigned(batch.Previous);
         writer.WriteFixed64(batch.Seed);
         writer.WriteSigned(batch.ChangesBytesMax);
-        var hasProtocol = batch.Protocol != ProtocolVersion.First;
+        var hasProtocol = batch.Protocol != ProtocolVersion.Unmarked;
         writer.WriteByte(
             (byte)(
                 (batch.History is null ? 0 : BatchHistory)
@@ -720,7 +720,7 @@ internal static class LogCommandCodec
             WriteCommand(writer, write.Command);
             writer.WriteSigned(write.Effect.RowsAffected);
             writer.WriteSigned(write.Effect.LastInsertId);
-            if (batch.Protocol >= ProtocolVersion.RowHashes)
+            if (hasProtocol)
             {
                 writer.WriteFixed64(write.Effect.Hash);
             }
@@ -770,7 +770,7 @@ internal static class LogCommandCodec
             throw new InvalidDataException($"a batch has the unknown parts {parts}");
         }
 
-        var protocol = (parts & BatchProtocol) != 0 ? ReadProtocol(ref reader) : ProtocolVersion.First;
+        var protocol = (parts & BatchProtocol) != 0 ? ReadProtocol(ref reader) : ProtocolVersion.Unmarked;
         long? rememberedBytesMax = (parts & BatchRemembered) != 0 ? reader.ReadSigned() : null;
         var hasHistory = (parts & BatchHistory) != 0;
         if (isForHistory && !hasHistory)
@@ -786,7 +786,7 @@ internal static class LogCommandCodec
             var effect = new WriteEffect(
                 reader.ReadSigned(),
                 reader.ReadSigned(),
-                protocol >= ProtocolVersion.RowHashes ? reader.ReadFixed64() : 0
+                protocol == ProtocolVersion.Unmarked ? 0 : reader.ReadFixed64()
             );
             writes[i] = new(command, effect) { Summary = hasHistory ? ReadSummary(ref reader) : null };
         }

@@ -6,7 +6,7 @@ namespace DistDb.Node.Commands;
 internal abstract record Operation
 {
     /// <summary>The <see cref="ProtocolVersion"/> that the cluster must use before this operation may be in the log.</summary>
-    public virtual int Protocol => ProtocolVersion.First;
+    public virtual int Protocol => ProtocolVersion.Oldest;
 
     /// <summary>The lowest role that may request it.</summary>
     public virtual TokenRole NeededRole => TokenRole.Admin;

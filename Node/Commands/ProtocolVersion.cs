@@ -1,32 +1,39 @@
 namespace DistDb.Node.Commands;
 
 /// <summary>
-/// Versions of what nodes exchange: messages, log entries, and the effects of entries. From 0.4 on, a release supports its own version and
-/// that of the previous release, so nodes can be upgraded one at a time (ADR 31).
+/// Versions of what nodes exchange: messages, log entries, and the effects of entries. A release supports its own version and that of the
+/// previous release, so nodes can be upgraded one at a time (ADR 31).
 /// </summary>
 internal static class ProtocolVersion
 {
     /// <summary>
-    /// The version of release 0.4. Nodes of 0.3 have version 16 and are rejected, because their messages do not identify tokens and
-    /// databases; their stored log entries are still read.
+    /// The version of a log entry or a cluster file that does not store one. It belongs to the unpublished release 0.4, whose rules are no
+    /// longer implemented. The stored formats still depend on it, and 0.5.0 sends it in its hello.
     /// </summary>
-    public const int First = 17;
+    public const int Unmarked = 17;
 
-    /// <summary>The version of release 0.5, whose entries have a hash of the rows that each write has changed.</summary>
-    public const int RowHashes = 18;
+    /// <summary>The version of release 0.5.</summary>
+    public const int Release05 = 18;
+
+    /// <summary>The version of release 0.6.</summary>
+    public const int Release06 = 19;
 
     /// <summary>The oldest version that this node can work with.</summary>
-    public const int Oldest = First;
+    public const int Oldest = Release05;
 
     /// <summary>The version of this node.</summary>
-    public const int Current = RowHashes;
+    public const int Current = Release06;
+}
 
-    /// <summary>The error for a write that nodes of the previous release would not execute like this node.</summary>
-    /// <param name="feature">What the write uses, as the subject of a sentence.</param>
-    public static Failure RefusalBeforeUpgrade(string feature) =>
-        new(
-            FailureCode.Conflict,
-            $"{feature} is available only after the upgrade of the whole cluster. Nothing was changed; change the statement, or finish "
-                + "the upgrade."
-        );
+/// <summary>
+/// A node's data depends on the rules of <see cref="ProtocolVersion.Unmarked"/>. The node must stop, because a replay by other rules could
+/// give it other rows than its peers have.
+/// </summary>
+/// <param name="subject">The file or entry, as the subject of a sentence.</param>
+internal sealed class OutdatedDataException(string subject)
+    : IOException($"{subject} uses the protocol of DistDb 0.4, which is no longer supported. No data was changed. To upgrade, {Advice}.")
+{
+    /// <summary>How to convert such a cluster, as a clause. The short log makes its nodes delete the old entries.</summary>
+    public const string Advice =
+        "first run all nodes of the cluster for a minute with DistDb 0.5.0, with --log-tail 1 and without --postpone-upgrade";
 }

@@ -95,5 +95,5 @@ internal sealed record WriteCommand
 /// <summary>The effect of a write on the leader. A replica with a different effect has diverged.</summary>
 /// <param name="RowsAffected">Rows inserted, updated or deleted by the write's statements, not by triggers.</param>
 /// <param name="LastInsertId">The last rowid inserted, 0 for none.</param>
-/// <param name="Hash">Of the changed rows and schema; 0 if nothing was changed, and before <see cref="ProtocolVersion.RowHashes"/>.</param>
+/// <param name="Hash">Of the changed rows and schema; 0 if nothing was changed.</param>
 internal readonly record struct WriteEffect(long RowsAffected, long LastInsertId, ulong Hash = 0);

@@ -207,6 +207,7 @@ internal sealed class DatabaseSet : IDisposable
     /// <returns>Whether the query history was missing and was created again. Entries that are still in the log will be added to
     /// it.</returns>
     /// <exception cref="StorageFailedException">A database is missing or cannot be opened.</exception>
+    /// <exception cref="OutdatedDataException">The cluster uses a protocol that is no longer supported.</exception>
     public bool Open(
         long baseIndex,
         bool mayRenewHistory = false,
@@ -229,6 +230,11 @@ internal sealed class DatabaseSet : IDisposable
         var survey = new DatabaseSurvey(_databases, _list, CheckpointFile.Read(Folder), OnDamage);
         OpenedIndex = survey.Index;
         OpenFiles(() => survey.Run(baseIndex, mayRenewHistory, findChanged), mayLack);
+        if (Cluster is { Id: not null, Protocol: < ProtocolVersion.Oldest })
+        {
+            throw new OutdatedDataException($"The cluster in {Folder}");
+        }
+
         (OpenedIndex, _clusterOpenedAt) = (survey.Index, PositionOf(DatabaseName.Cluster));
         Interlocked.Exchange(ref _lastTimeMs, survey.TimeMs);
         Missing.EndExpecting();

@@ -9,7 +9,7 @@ internal static class BuildVersion
         .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
         .InformationalVersion.Split('+', 2);
 
-    /// <summary>The version, such as <c>0.3.0</c>.</summary>
+    /// <summary>The version, such as <c>0.5.0</c>.</summary>
     public static string Current { get; } = _parts[0];
 
     /// <summary>The full hash of the commit that it was built from; null if the build did not know it.</summary>

@@ -1,4 +1,3 @@
-using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
@@ -72,8 +71,7 @@ internal sealed class MemberHoldings(
     /// <returns>At most the snapshot's entry; null if this node may have deleted entries that the peer must keep.</returns>
     public LogIndex? FindBaseFor(NodeId peer, LogIndex index)
     {
-        // A node of release 0.4 cannot take entries.
-        if (transport.IdentityOf(peer) is { IsReadReplica: true } or { Protocol: < ProtocolVersion.RowHashes })
+        if (transport.IdentityOf(peer) is { IsReadReplica: true })
         {
             return index;
         }

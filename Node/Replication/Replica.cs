@@ -66,6 +66,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             using var scope = new DiskScope(DiskUse.Essential);
             Outbox = new(new OutboxFile(folder.OutboxPath, folder.Create), options.Offline);
             Log = RaftStorage.Open(folder.RaftLogPath, Id, options.Log.Storage with { Instruments = instruments });
+            Log.RequireSupportedEntries();
             var founder = new FounderMark(folder);
             founder.Open(Log);
             Directory = new(Id, cluster, transport, Log.Membership ?? cluster.InitialMembership)
@@ -216,7 +217,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
             var executor = new TransactionExecutor(Databases, Applied, Authority, Damage, Disks, options.Transactions);
-            Borrowed = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Verifier, Applied, options.Transactions, runtime);
+            Borrowed = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Verifier, options.Transactions, runtime);
             var transactions = new LeaderTransactions(
                 Databases,
                 queue,

@@ -15,14 +15,14 @@ namespace DistDb.Node.Storage;
 /// <param name="End">All records before this position were synced. More may follow.</param>
 internal readonly record struct LogHeader(long Generation, long Salt, long Start, long End)
 {
-    /// <summary>The format of a log whose cluster has changed to the protocol of DistDb 0.5, which 0.4 must refuse.</summary>
-    public const long NewestFormat = 8;
+    /// <summary>The format of a log whose cluster has changed to the protocol of DistDb 0.6, which 0.5 must refuse.</summary>
+    public const long NewestFormat = 9;
 
-    /// <summary>The format that DistDb 0.4 reads. Opening an older log raises it to this version before any record is added.</summary>
-    public const long CompatibleFormat = 7;
+    /// <summary>The format of a new log, and the newest one that DistDb 0.5 reads.</summary>
+    public const long CompatibleFormat = 8;
 
-    /// <summary>The oldest version that can be read: that of DistDb 0.3.</summary>
-    public const long OldestFormat = 6;
+    /// <summary>The oldest format that can be read. A log of DistDb 0.5 has it until the node has learned its cluster's protocol.</summary>
+    public const long OldestFormat = 7;
 
     /// <summary>The space for both copies.</summary>
     public const int ReservedBytes = 2 * PageBytes;
@@ -76,7 +76,7 @@ internal readonly record struct LogHeader(long Generation, long Salt, long Start
                 ReadInt64LittleEndian(bytes[48..])
             )
             {
-                Format = Math.Max(format, CompatibleFormat),
+                Format = format,
             };
     }
 }

@@ -19,7 +19,7 @@ internal enum MessageKind : byte
     TimeoutNow = 10,
     InstallSnapshot = 11,
 
-    // Never reuse 12 to 14: a read replica of 0.4 sends them if it has the option --upstream.
+    // The numbers 12 to 14 are unused.
     LeaseRequest = 15,
     LeaseResponse = 16,
 

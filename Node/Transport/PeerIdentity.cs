@@ -65,7 +65,7 @@ internal sealed record PeerIdentity
     public int Protocol { get; init; } = ProtocolVersion.Current;
 
     /// <summary>The <see cref="ProtocolVersion"/> that its cluster uses, as far as it knows. It rejects nodes that lack it.</summary>
-    public int ClusterProtocol { get; init; } = ProtocolVersion.First;
+    public int ClusterProtocol { get; init; } = ProtocolVersion.Oldest;
 
     /// <summary>Whether its operator wants the cluster to stay compatible with the previous release.</summary>
     public bool PostponesUpgrade { get; init; }
@@ -108,6 +108,13 @@ internal sealed record PeerIdentity
         if (other.Protocol < ProtocolVersion.Oldest)
         {
             return PeerHandshake.OtherVersion(other.Protocol);
+        }
+
+        // A node with a history has checked its own data. It must accept such a peer, because 0.5.0 also reports that version while it
+        // replaces its damaged files.
+        if (!self.HasHistory && other.ClusterId != Guid.Empty && other.ClusterProtocol < ProtocolVersion.Oldest)
+        {
+            return $"the cluster of node {other.Node} still uses the protocol of DistDb 0.4; {OutdatedDataException.Advice}";
         }
 
         if (other.ClusterSize != self.ClusterSize && !(self.HasHistory || other.HasHistory || self.IsJoining || other.IsJoining))
@@ -208,8 +215,8 @@ internal sealed record PeerIdentity
             IsAdvertised = reader.ReadBool(),
             IsBulk = reader.ReadBool(),
 
-            // The identity of release 0.4 ends here.
-            ClusterProtocol = reader.AtEnd ? ProtocolVersion.First : reader.ReadInt32(),
+            // The identity of 0.4 ends here. It must be readable, so that such a node is rejected with advice.
+            ClusterProtocol = reader.AtEnd ? ProtocolVersion.Unmarked : reader.ReadInt32(),
             PostponesUpgrade = !reader.AtEnd && reader.ReadBool(),
             ClaimsAcceptor = !reader.AtEnd && reader.ReadBool(),
             ReadAt = TimeProvider.System.GetTimestamp(),

@@ -12,7 +12,7 @@ internal abstract record PeerMessage
     protected const int BulkyBytes = 32 << 10;
 
     /// <summary>The <see cref="ProtocolVersion"/> that added it. Older nodes do not get it.</summary>
-    public virtual int Protocol => ProtocolVersion.First;
+    public virtual int Protocol => ProtocolVersion.Oldest;
 
     /// <summary>
     /// Whether it uses the bulk connection, so that it does not delay heartbeats. Bulky and other messages may overtake each other.
@@ -24,14 +24,7 @@ internal abstract record PeerMessage
 }
 
 /// <summary>A message of the Raft algorithm.</summary>
-internal sealed record RaftPeerMessage(Message Message) : PeerMessage
-{
-    /// <inheritdoc/>
-    public override int Protocol =>
-        Message is ReadIndexRequest { WantsLease: true } or ReadIndexResponse { IsLease: true }
-            ? ProtocolVersion.RowHashes
-            : ProtocolVersion.First;
-}
+internal sealed record RaftPeerMessage(Message Message) : PeerMessage;
 
 /// <summary>A client's write, sent from the node that received it to the leader. Repeated until the outcome is known.</summary>
 /// <param name="Term">The term of the intended leader; no other leader may accept it.</param>
@@ -58,9 +51,6 @@ internal sealed record ForwardedWrite(
 
     /// <summary>Whether its node still waits for earlier writes.</summary>
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
-
-    /// <inheritdoc/>
-    public override int Protocol => Command.Borrowed is null ? ProtocolVersion.First : ProtocolVersion.RowHashes;
 
     /// <inheritdoc/>
     public override bool IsBulky => WriteSize.Of(Command) > BulkyBytes;
@@ -149,9 +139,6 @@ internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, 
 
     /// <summary>The size of the file and the entries.</summary>
     public long TotalBytes => ByteCount + EntryBytes;
-
-    /// <inheritdoc/>
-    public override int Protocol => EntryBytes == 0 ? ProtocolVersion.First : ProtocolVersion.RowHashes;
 
     /// <inheritdoc/>
     public override bool IsBulky => Positions.Count > 0;
@@ -249,9 +236,6 @@ internal sealed record TransactionRequest(
     public bool IsOfBorrower => Borrows || Borrowed is not null;
 
     /// <inheritdoc/>
-    public override int Protocol => IsOfBorrower ? ProtocolVersion.RowHashes : ProtocolVersion.First;
-
-    /// <inheritdoc/>
     public override bool IsBulky =>
         (Statement is null ? 0 : WriteSize.Of([Statement]))
             + (Start?.Reads.Sum(read => WriteSize.Of([read.Statement])) ?? 0)
@@ -313,9 +297,6 @@ internal sealed record TransactionReply(Term Term, Guid Transaction, int Number,
 
     /// <summary>The turn that the request has asked for, or null.</summary>
     public TurnGrant? Grant { get; init; }
-
-    /// <inheritdoc/>
-    public override int Protocol => Grant is null ? ProtocolVersion.First : ProtocolVersion.RowHashes;
 
     /// <inheritdoc/>
     public override bool IsBulky => Result is not null && WriteSize.Of(Result) > BulkyBytes;

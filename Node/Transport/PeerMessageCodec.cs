@@ -20,7 +20,7 @@ namespace DistDb.Node.Transport;
 ///  9 ReadIndexResponse      term context index
 /// 10 TimeoutNow             term
 /// 11 InstallSnapshot        term base-index base-term read-round
-/// 15 LeaseRequest           as 8, and asks for a lease (from protocol 18)
+/// 15 LeaseRequest           as 8, and asks for a lease
 /// 16 LeaseResponse          as 9, and grants it
 /// 20 ForwardedWrite         term oldest-pending remaining-ms result-bytes-max command token-id:optional text as-of (-1 for none)
 ///                           trace:bytes (empty, or trace-id:16 span-id:8 flags:1) is-detached:bool predecessor
@@ -52,7 +52,7 @@ namespace DistDb.Node.Transport;
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address] caller
 /// 41 MembershipRefused      number failure
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
-///                           32 the code is Internal, and was sent as SqlError for version 0.4)
+///                           32 the code is Internal, and was sent as SqlError)
 ///                           [SQLite code] [statement] [result bytes] [counters] [address]
 /// 42 BorrowerCommit         as 20, with work after as-of
 /// 43 BorrowerRequest        as 28 with more flags (16 borrows, 32 work), then [work]

@@ -178,7 +178,7 @@ internal sealed class ClusterConnection : IDisposable
         }
         catch (NodeFailure e) when (e.Master is { } master)
         {
-            // That node has done nothing. It cannot reach the master, or has version 0.4, which does not forward.
+            // That node has done nothing, because it cannot reach the master.
             var address = AddressOf(master.OriginalString);
             try
             {

@@ -70,23 +70,6 @@ public sealed class HealingTests
     }
 
     [Scenario]
-    public async Task Nodes_that_version_0_3_has_left_in_repairs_of_different_databases_repair_each_other()
-    {
-        await using var cluster = await StartAsync();
-        await StopAllAsync(cluster, node =>
-            File.WriteAllText(
-                Path.Combine(cluster.FolderOf(node).Path, DatabaseQuarantine.MarkerName),
-                $"2026-01-01T00:00:00.0000000+00:00 9 databases-20260101T000000.000Z {Names[node]} The file is damaged.\n"
-            )
-        );
-
-        await StartAllAsync(cluster);
-
-        await RequireHealedAsync(cluster, "a", 0);
-        cluster.QuarantineFiles(1).Select(Path.GetFileName).Should().Equal("b.db");
-    }
-
-    [Scenario]
     public async Task Only_the_disputed_database_waits_for_the_third_vote()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);

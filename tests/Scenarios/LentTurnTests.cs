@@ -64,15 +64,15 @@ public sealed class LentTurnTests
     }
 
     [Scenario]
-    public async Task No_turn_is_lent_before_the_upgrade_is_complete()
+    public async Task Turn_is_lent_while_the_upgrade_is_postponed()
     {
         var maintenance = ScenarioCluster.Options.Maintenance with { PostponesUpgrade = true };
         await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Maintenance = maintenance });
         using var transaction = await BeginAsync(cluster[1], _immediate, Insert, Insert);
         Done(await transaction.CommitAsync(_limit, default));
 
-        SentStatements(cluster).Should().Equal(Insert, Insert);
-        cluster.Network.Sent.Should().OnlyContain(letter => letter.Message.Protocol == ProtocolVersion.First);
+        SentStatements(cluster).Should().BeEmpty();
+        cluster.Network.Sent.Should().OnlyContain(letter => letter.Message.Protocol == ProtocolVersion.Oldest);
     }
 
     [Scenario]

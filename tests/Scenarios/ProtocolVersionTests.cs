@@ -1,5 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database.Files;
 using DistDb.Node.Raft;
 using DistDb.Node.Recovery;
 using DistDb.Node.Replication;
@@ -50,30 +49,6 @@ public sealed class ProtocolVersionTests
     }
 
     [Scenario]
-    public async Task File_with_a_vector_index_is_imported_only_after_the_change()
-    {
-        _postponing.Add(2);
-        await using var cluster = await ScenarioCluster.StartAsync(OptionsOf);
-        var path = Path.Combine(cluster.Folder, "vectors.db");
-        using (var file = PlainSqlite.Open(path))
-        {
-            PlainSqlite.Run(file, "CREATE TABLE t(v F32_BLOB(2)); CREATE INDEX i ON t(libsql_vector_idx(v))");
-        }
-
-        ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
-        (await LoadAsync()).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("only after the upgrade");
-
-        _postponing.Clear();
-        await cluster.StopAsync(2);
-        await cluster.StartAsync(2);
-        await UntilCurrentAsync(cluster);
-        Done(await LoadAsync());
-
-        Task<WriteResult> LoadAsync() =>
-            cluster[0].Loader.LoadAsync(path, "vectors", replaces: false, foreignKeys: true, Caller.Node, asOf: null, default);
-    }
-
-    [Scenario]
     public async Task Absent_read_replica_delays_the_change_until_it_is_removed()
     {
         _postponing.Add(2);
@@ -119,6 +94,39 @@ public sealed class ProtocolVersionTests
     }
 
     [Scenario]
+    public async Task Recovery_by_the_previous_release_is_applied_although_its_entries_have_no_version()
+    {
+        _postponing.Add(0);
+        await using var cluster = await ScenarioCluster.StartAsync(OptionsOf);
+        var id = Guid.NewGuid();
+        await RecoverAsync(cluster, index => [
+                new BootstrapCommand(id, Sqlite: null) { Protocol = ProtocolVersion.Unmarked },
+                UnmarkedBatch(new() { Operation = new PromoteOperation(0) }) with
+                {
+                    Previous = index + 1,
+                },
+                UnmarkedBatch(new() { Operation = new CreateDatabaseOperation("new", IfNotExists: true) }) with
+                {
+                    Scope = new(DatabaseName.Cluster) { Others = ["new"] },
+                    Previous = index + 2,
+                },
+            ]);
+
+        await cluster.UntilAsync(() => cluster[0].Databases.Names.Contains("new"), "the entries are applied");
+        cluster[0].Topology.Protocol.Should().Be(ProtocolVersion.Oldest);
+    }
+
+    [Scenario]
+    public async Task Write_without_a_version_stops_the_node_instead_of_being_executed()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        var write = new WriteCommand { Statements = [ScenarioCluster.Sql("CREATE TABLE old(v)")] };
+        await RecoverAsync(cluster, _ => [UnmarkedBatch(write)]);
+
+        (await cluster.FailureAsync(0)).Should().Match("*of the Raft log uses the protocol of DistDb 0.4*with DistDb 0.5.0*");
+    }
+
+    [Scenario]
     public async Task Operations_are_rejected_until_all_members_support_them()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
@@ -135,7 +143,26 @@ public sealed class ProtocolVersionTests
             .Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType != t)
             .Should()
-            .HaveCount(13, "the first version has these and the steps of a move, and older nodes would stop at any other");
+            .HaveCount(14, "the oldest version has these, and older nodes would stop at any other");
+
+    private static WriteBatch UnmarkedBatch(WriteCommand write) =>
+        new(TimeMs: 1, Seed: 0, [new(write, default)]) { Protocol = ProtocolVersion.Unmarked };
+
+    /// <summary>Makes node 0 the only member, appends the commands that follow its last index to its log, and starts it.</summary>
+    private static async Task RecoverAsync(ScenarioCluster cluster, Func<long, LogCommand[]> commandsAfter)
+    {
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(cluster.StopAsync));
+        ClusterRecovery.Recover(cluster.FolderOf(0), "http://node-0");
+        using (var log = RaftStorage.Open(cluster.FolderOf(0).RaftLogPath, new(0), new()))
+        {
+            foreach (var command in commandsAfter(log.LastIndex.Value))
+            {
+                log.Append(null, [new(log.LastIndex.Next, log.TermAt(log.LastIndex), EntryKind.Command, LogCommandCodec.Encode(command))]);
+            }
+        }
+
+        await cluster.StartAsync(0);
+    }
 
     private static Task UntilCurrentAsync(ScenarioCluster cluster) =>
         cluster.UntilAsync(

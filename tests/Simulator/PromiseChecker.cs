@@ -240,8 +240,6 @@ internal sealed class PromiseChecker
                 {
                     _cluster.Fail($"Under its lease, node {node.Id} would read at entry {index}, after {committed} was committed.");
                 }
-
-                Require(node.Replica.Applied.Rules.Protocol == ProtocolVersion.Current, "A node has a lease before the upgrade.");
             }
         }
     }

@@ -67,7 +67,6 @@ mutate lease-of-earlier-term Raft/LeaseHolders.cs 'now < earlierEndAt' 'false'
 mutate lease-of-removed-node Raft/LeaseHolders.cs 'now < holder.HeldUntil' \
   'now < holder.HeldUntil && progress.GetValueOrDefault(id) is { RemovedAt: null }'
 mutate lease-pauses-in-sleep $lease 'runtime.Uptime < grant' 'runtime.Time.GetElapsedTime(0) < grant'
-mutate lease-before-upgrade $lease '_isAllowed && ' ''
 
 # Broken rules of numbered ids.
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'
@@ -82,7 +81,6 @@ mutate returned-work-dropped $turns/LeaderTransactions.cs 'TakeBack(transaction,
 mutate borrower-behind $turns/BorrowedTurns.cs 'start, grant, limits' \
   'start, grant with { Position = new(databases.PositionOf(start.Database)) }, limits'
 mutate borrower-ahead $turns/BorrowedTurns.cs 'databases.PositionOf(database) == call.Turn.Position.Value' 'true'
-mutate borrows-before-upgrade $turns/BorrowedTurns.cs 'applied.Rules.Protocol >= ProtocolVersion.RowHashes' 'true'
 mutate borrower-has-own-seed $turns/BorrowedTurn.cs 'grant.Context' 'grant.Context with { Seed = 0 }'
 mutate turn-not-compared Database/Writes/TransactionSteps.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
 

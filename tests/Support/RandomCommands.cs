@@ -188,9 +188,9 @@ internal sealed class RandomCommands(int seed)
         );
     }
 
-    private int Protocol() => _random.Next(ProtocolVersion.First, ProtocolVersion.Current + 1);
+    private int Protocol() => _random.Next(ProtocolVersion.Unmarked, ProtocolVersion.Current + 1);
 
-    private WriteEffect Effect(int protocol) => new(Long(), Long(), protocol >= ProtocolVersion.RowHashes ? (ulong)Long() : 0);
+    private WriteEffect Effect(int protocol) => new(Long(), Long(), protocol >= ProtocolVersion.Oldest ? (ulong)Long() : 0);
 
     private WriteBatch Batch(int protocol) =>
         new(Long(), (ulong)Long(), [.. Many(4, () => new LoggedWrite(Command(), Effect(protocol)))])

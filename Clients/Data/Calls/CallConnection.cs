@@ -41,7 +41,7 @@ internal sealed class CallConnection : IFrameReceiver
     /// <summary>The version of its node's SQLite.</summary>
     public required string SqliteVersion { get; init; }
 
-    /// <summary>The id of its node's cluster; null if the node is too old to send it.</summary>
+    /// <summary>The id of its node's cluster; null if the handshake did not contain it.</summary>
     public required string? ClusterId { get; init; }
 
     /// <summary>False after it has ended, or either side has announced that.</summary>
@@ -78,9 +78,7 @@ internal sealed class CallConnection : IFrameReceiver
     {
         cancellation.ThrowIfCancellationRequested();
         var message = new WireWriter();
-
-        // A node of version 0.4 would close the connection for an unknown option. It gets a strong read.
-        CallCodec.Write(message, ClusterId is null ? call with { Options = call.Options & ~CallOptions.Leased } : call);
+        CallCodec.Write(message, call);
         if (Add() is not { } pending)
         {
             return null;

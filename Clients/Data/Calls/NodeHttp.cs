@@ -154,8 +154,8 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     }
 
     /// <summary>
-    /// Returns the id that requests to learned addresses name. It is requested if no response has had it: the node has version 0.4, or an
-    /// application has started together with a new cluster.
+    /// Returns the id that requests to learned addresses name. It is requested if no response has contained it, for example because
+    /// an application has started together with a new cluster.
     /// </summary>
     public async Task<string?> FindClusterIdAsync(CancellationToken cancellation)
     {

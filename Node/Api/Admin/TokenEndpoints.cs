@@ -16,7 +16,7 @@ internal static partial class TokenEndpoints
 
     private const string SecretAdvice = "use \"distdb token init --cluster-secret-file\" with the secret that the nodes have now.";
 
-    /// <summary>The most tokens of a page. Clients of version 0.4 read only one, and that version allowed as many tokens.</summary>
+    /// <summary>The most tokens of a page, which keeps a response within a few megabytes.</summary>
     private const int PageMax = 10_000;
 
     private const long LifetimeMaxS = 100L * 365 * 24 * 60 * 60;
@@ -200,7 +200,7 @@ internal static partial class TokenEndpoints
         );
         if (StoredToken.Of(operation, directory.Now.ToUnixTimeMilliseconds()).FindFault() is { } fault)
         {
-            // A leader of version 0.4 would not check that.
+            // The leader checks this too, but its error is meant for a list of tokens.
             throw Bad(fault);
         }
 

@@ -205,7 +205,7 @@ internal sealed record DatabaseStatus(string Name, long Bytes);
 /// <summary>The versions of the program and its components.</summary>
 internal sealed record VersionStatus(string Distdb, string Sqlite, string Dotnet)
 {
-    /// <summary>The protocol version that the cluster uses; null in the reports of release 0.4.</summary>
+    /// <summary>The protocol version that the cluster uses.</summary>
     public int? Protocol { get; init; }
 
     /// <inheritdoc cref="Replication.ClusterTopology.UpgradeObstacle"/>

@@ -19,14 +19,14 @@ internal static partial class TokenFile
     /// <exception cref="IOException">The disk failed, or is full.</exception>
     public static void Write(string folder, TokenSet tokens)
     {
-        // Version 0.4 has accepted any name in a move. Such a token would make the whole backup unusable.
+        // A restore rejects an invalid token, so a single one would make the whole backup unusable.
         var valid = tokens.All.Where(token => token.FindFault() is null);
         Row[] rows = [.. valid.Select(t => new Row(t.Name, TokenRoles.NameOf(t.Role), t.Databases, t.CreatedMs, t.ExpiresMs, t.Hash))];
         using var file = new CountedFile(Path.Combine(folder, Name));
         JsonSerializer.Serialize(file, rows, Json.Default.RowArray);
     }
 
-    /// <summary>Reads the file in a folder; null if there is none, as in backups of version 0.3.</summary>
+    /// <summary>Reads the file in a folder; null if there is none.</summary>
     /// <exception cref="InvalidDataException">The file is invalid.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public static TokenSet? Read(string folder)

@@ -60,7 +60,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     public SchemaPolicy SchemaPolicy { get; private set; }
 
     /// <summary>The <see cref="ProtocolVersion"/> that the cluster uses.</summary>
-    public int Protocol { get; private set; } = ProtocolVersion.First;
+    public int Protocol { get; private set; } = ProtocolVersion.Unmarked;
 
     /// <summary>The list of databases.</summary>
     public DatabaseRegistry Registry { get; } = new(connection);
@@ -102,7 +102,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
 
     public void SetSchemaPolicy(SchemaPolicy policy) => Set("schema_changes", value => value.Bind(2, (long)policy));
 
-    /// <summary>Ignores a version that is not newer. So the first version has no row, and the file equals that of release 0.4.</summary>
+    /// <summary>Ignores a version that is not newer, so that a recovery cannot lower the cluster's version.</summary>
     public void RaiseProtocol(int version)
     {
         if (version > Protocol)
@@ -135,10 +135,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         statement.Bind(1, entry).Bind(2, unchecked((long)effect)).Run();
     }
 
-    /// <summary>
-    /// Stores that the recorded effect of an entry has won a tie. Its key is negative, because version 0.4 may get this file, and would
-    /// archive the entry as overruled.
-    /// </summary>
+    /// <summary>Stores that the recorded effect of an entry has won a tie. A negative key distinguishes it from an overruled one.</summary>
     public void SetUpheld(long entry) => SetOverruled(-entry, 0);
 
     /// <summary>The entries whose recorded effect has won a tie.</summary>
@@ -194,7 +191,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         Id = read.Blob(0) is { Length: 16 } id ? new Guid(id) : null;
         MasterNode = (int)read.Integer(1);
         SchemaPolicy = (SchemaPolicy)read.Integer(2);
-        Protocol = read.IsNull(3) ? ProtocolVersion.First : (int)read.Integer(3);
+        Protocol = read.IsNull(3) ? ProtocolVersion.Unmarked : (int)read.Integer(3);
         _hasChanged = false;
     }
 }

@@ -42,7 +42,7 @@ internal static class EffectDigest
         BinaryPrimitives.WriteInt64LittleEndian(bytes[5..], first);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[13..], second);
 
-        // Without a hash, the digest is that of version 0.4, which archives and older nodes have.
+        // Archives store these digests, and nodes compare them, so the formula must not change.
         return Math.Max(1, XxHash3.HashToUInt64(bytes) ^ hash);
     }
 }

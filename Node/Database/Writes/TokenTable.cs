@@ -15,9 +15,6 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <summary>The highest <see cref="TokenSet.GrantCount"/>. A restore puts all tokens into one entry, and peers accept 64 MiB.</summary>
     public const int GrantCountMax = 400_000;
 
-    /// <summary>The <see cref="CountMax"/> of version 0.4, whose nodes would refuse the entry of a further token.</summary>
-    private const int EarlierCountMax = 10_000;
-
     /// <summary>For a day, the client of an expired token is informed of that reason, and operators can see the token.</summary>
     private const long ExpiredKeptMs = 24 * 60 * 60 * 1000;
 
@@ -64,7 +61,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
 
     /// <summary>
     /// Checks tokens before they enter the log. A token with the id of another one would get that one's rights wherever a request is
-    /// checked again. Only the leader calls this, because entries of version 0.4 must keep their effect.
+    /// checked again. Only the leader calls this, so the checks can change without a new protocol version.
     /// </summary>
     /// <param name="tokens">The new tokens.</param>
     /// <param name="replaced">The database whose tokens they replace, or null.</param>
@@ -101,35 +98,22 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     /// <exception cref="StorageFailedException">The file cannot be written.</exception>
     public (string Name, Failure Reason)? Add(IReadOnlyList<Arrival.Token> tokens, EntryContext entry, Func<string, bool> isLeaving)
     {
-        var (current, isUpgraded) = (ReadCurrent(), entry.Protocol >= ProtocolVersion.RowHashes);
-        if (isUpgraded)
-        {
-            var lastMs = entry.TimeMs - (current.All.Count + tokens.Count > CountMax ? 0 : ExpiredKeptMs);
-            var expired = current.ExpiringFrom(long.MinValue).TakeWhile(token => token.ExpiresMs <= lastMs);
-            List<string> names = [.. expired.Where(t => !t.Databases.Any(isLeaving)).Take(DeletedMax * tokens.Count).Select(t => t.Name)];
-            names.ForEach(Delete);
-            current = current.Except(names);
-        }
-
+        var current = ReadCurrent();
+        var lastMs = entry.TimeMs - (current.All.Count + tokens.Count > CountMax ? 0 : ExpiredKeptMs);
+        var expired = current.ExpiringFrom(long.MinValue).TakeWhile(token => token.ExpiresMs <= lastMs);
+        List<string> names = [.. expired.Where(t => !t.Databases.Any(isLeaving)).Take(DeletedMax * tokens.Count).Select(t => t.Name)];
+        names.ForEach(Delete);
+        current = current.Except(names);
         foreach (var token in tokens)
         {
             // An operator who has lost all admin tokens needs a new one to revoke others.
             var stored = StoredToken.Of(token);
-            if (
-                FindRefusal(
-                    token.Creation,
-                    current,
-                    !isUpgraded ? EarlierCountMax
-                        : stored.IsLasting ? int.MaxValue
-                        : CountMax
-                ) is
-                { } refusal
-            )
+            if (FindRefusal(token.Creation, current, stored.IsLasting ? int.MaxValue : CountMax) is { } refusal)
             {
                 return (stored.Name, refusal);
             }
 
-            if (isUpgraded && stored.Databases.Count > Math.Max(0, GrantCountMax - current.GrantCount))
+            if (stored.Databases.Count > Math.Max(0, GrantCountMax - current.GrantCount))
             {
                 var detail = $"All tokens together may list {GrantCountMax} database names. Nothing was done; revoke some first.";
                 return (stored.Name, new(FailureCode.Conflict, detail));
@@ -268,7 +252,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
     {
         while (rows.Step())
         {
-            // Version 0.4 has accepted any time in a move. No list or backup could then be written.
+            // A single stored time that is out of range must not prevent all lists and backups.
             long? expiresMs = rows.IsNull(5) ? null : Math.Clamp(rows.Integer(5), 1, DatabaseWriter.TimeMsMax);
             var createdMs = Math.Clamp(rows.Integer(4), 0, expiresMs - 1 ?? DatabaseWriter.TimeMsMax);
             var databases = rows.Text(3).Split(',', StringSplitOptions.RemoveEmptyEntries);

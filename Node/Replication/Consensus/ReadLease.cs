@@ -13,15 +13,11 @@ internal sealed class ReadLease(NodeRuntime runtime)
     private static readonly TimeSpan _keptAfterRead = TimeSpan.FromSeconds(1);
 
     private volatile Grant? _grant;
-    private volatile bool _isAllowed;
     private long _wantedUntilTicks;
     private long _confirmed;
 
     /// <summary>Whether the node should ask for a lease, and renew it.</summary>
-    public bool IsWanted(TimeSpan now) => _isAllowed && now.Ticks < Interlocked.Read(ref _wantedUntilTicks);
-
-    /// <summary>All members respect leases from now on. A new leader of version 0.4 would commit without waiting for them.</summary>
-    public void Allow() => _isAllowed = true;
+    public bool IsWanted(TimeSpan now) => now.Ticks < Interlocked.Read(ref _wantedUntilTicks);
 
     /// <summary>A read has asked for the lease.</summary>
     public void Want() => Interlocked.Exchange(ref _wantedUntilTicks, (runtime.Uptime + _keptAfterRead).Ticks);

@@ -44,19 +44,6 @@ internal static class DatabaseQuarantine
         return FileHealth.Good.Condemned(oneLine, now).SetAside(quarantine, minIndex);
     }
 
-    /// <summary>Version 0.3 also wrote a marker for a single database. Moves that one aside, so that it is simply missing.</summary>
-    public static void EndRepairOfOne(NodeFolder folder)
-    {
-        if (
-            Find(folder) is { QuarantineFolder: { } quarantine }
-            && File.ReadAllText(MarkerPath(folder)).Split(' ')[3] is not "*" and var name
-        )
-        {
-            DatabaseFile.MoveTo(folder.DatabasePath(name), quarantine);
-            End(folder);
-        }
-    }
-
     /// <summary>The health of the cluster's file if an earlier process has not finished its repair; otherwise null.</summary>
     public static FileHealth? Find(NodeFolder folder)
     {

@@ -38,7 +38,6 @@ internal sealed partial class DatabaseStartup(
 
     private FileHealth OpenOrSetAside()
     {
-        DatabaseQuarantine.EndRepairOfOne(folder);
         var repair = DatabaseQuarantine.Find(folder);
         if (repair is null)
         {

@@ -42,7 +42,6 @@ internal sealed partial class ProtocolUpgrade(
         {
             _isComplete = true;
             raft.RaiseLogFormat();
-            raft.Lease.Allow();
             if (_hasSeenOlder)
             {
                 LogChanged(rules.Protocol);

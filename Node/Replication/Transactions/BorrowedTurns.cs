@@ -27,7 +27,6 @@ internal sealed class BorrowedTurns(
     ReplicaPosition position,
     HealthMonitor health,
     ReplicaVerifier verifier,
-    AppliedState applied,
     TransactionLimits limits,
     NodeRuntime runtime
 )
@@ -66,7 +65,6 @@ internal sealed class BorrowedTurns(
     /// <summary>Whether a transaction's first request should ask for the turn instead of carrying its statement, if it has one.</summary>
     public bool ShouldBorrow(NodeId leader, TransactionStart start, Statement? statement) =>
         leader != self
-        && applied.Rules.Protocol >= ProtocolVersion.RowHashes
         && (!start.IsConcurrent || (start.LocksAtFirstWrite && statement is not null && !new StatementShape(statement.Sql).IsRead))
         && (statement is null || IsAboutRows(statement.Sql))
         && databases.RefusalToWrite(start.Database) is null

@@ -23,7 +23,7 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// The <see cref="ProtocolVersion"/> that the cluster uses. It decides about new entries, operations and behavior between nodes. An
     /// entry that is already in the log has <see cref="WriteBatch.Protocol"/> instead.
     /// </summary>
-    public int Protocol { get; init; } = ProtocolVersion.First;
+    public int Protocol { get; init; } = ProtocolVersion.Oldest;
 
     /// <summary>Whether a client may change the schema.</summary>
     /// <param name="node">The node that it uses.</param>
@@ -137,7 +137,9 @@ internal sealed class AppliedState(DatabaseSet databases)
         var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed)
         {
             Moves = cluster.Moves.Committed,
-            Protocol = cluster.Protocol,
+
+            // The file of a new cluster has no version until it gets its id.
+            Protocol = Math.Max(cluster.Protocol, ProtocolVersion.Oldest),
         };
         lock (_lock)
         {

@@ -302,6 +302,8 @@ internal sealed partial class EntryApplier(
             case null:
                 databases.Cluster.SetMembership(entry.Data.Span);
                 break;
+            case { IsSupported: false }:
+                throw new OutdatedDataException($"Entry {entry.Index} of the Raft log");
             case BootstrapCommand bootstrap:
                 databases.Bootstrap(transaction, bootstrap);
                 break;

@@ -1,13 +1,11 @@
 #!/usr/bin/env bash
-# Upgrades a cluster under load from an earlier version to this one, node by node: postponed, back again, and completely. If this version
-# cannot work with the earlier one, it checks that they reject each other, and upgrades all nodes at once.
+# Upgrades a cluster under load from an earlier version to this one, node by node: postponed, back again, and completely.
 # Usage: tests/run.sh upgrade [REVISION]
-#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit besides this version
+#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-version=$(sed -n 's|.*<Version>\(.*\)</Version>|\1|p' Directory.Build.props)
-release=$(find tests/Fixtures -name 'release-*.commit' ! -name "release-$version.commit" | sort --version-sort | tail -n 1)
+release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | tail -n 1)
 revision=${1:-$(cat "$release")}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -16,8 +14,4 @@ git archive "$revision" | tar -x -C "$work"
 # Disable the NuGet audit, because new advisories for the release's pinned packages would fail its build.
 dotnet build "$work/DistDb.csproj" -c Release -p:BuildConsole=false -p:RunAnalyzers=false -p:StrictBuild=false -p:NuGetAudit=false \
   -o "$work/previous" --nologo -v quiet
-tests=RollingUpgradeTests
-if grep -q 'int First = 16;' "$work/Node/Commands/ProtocolVersion.cs"; then
-  tests=StoppedUpgradeTests
-fi
-PREVIOUS_DISTDB=$work/previous/distdb dotnet test tests/Full --nologo --filter "Suite=upgrade&$tests"
+PREVIOUS_DISTDB=$work/previous/distdb dotnet test tests/Full --nologo --filter Suite=upgrade

@@ -35,7 +35,7 @@ internal sealed class ReportWorkload(RandomCluster cluster) : Workload(cluster)
             RandomCluster.Write(database, "DELETE FROM report", "INSERT INTO report SELECT size || item FROM report_sizes, report_items")
         );
 
-        // A cluster that postpones its upgrade refuses this. Few different points make ties likely.
+        // Few different points make ties likely.
         await SendAsync(
             RandomCluster.Write(
                 database,
@@ -43,7 +43,6 @@ internal sealed class ReportWorkload(RandomCluster cluster) : Workload(cluster)
                 "INSERT INTO report_points SELECT vector(json_array(size, random() % 3)) FROM report_sizes",
                 "DELETE FROM report_points WHERE rowid IN (SELECT id FROM vector_top_k('report_near', '[1, 1]', 1))"
             ),
-            FailureCode.Conflict,
             FailureCode.NotMaster
         );
 

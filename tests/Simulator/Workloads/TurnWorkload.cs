@@ -45,14 +45,6 @@ internal sealed class TurnWorkload(RandomCluster cluster) : Workload(cluster)
 
     private void OnSending(Letter letter)
     {
-        if (
-            letter.Message is TransactionRequest { Borrows: true }
-            && Cluster.Machines[letter.From].Node?.Replica.Applied.Rules.Protocol < ProtocolVersion.RowHashes
-        )
-        {
-            Cluster.Fail($"Node {letter.From} asks for a turn while its leader may have version 0.4.");
-        }
-
         var (id, work) = letter.Message switch
         {
             ForwardedWrite { Command: { Interactive: { } context } commit } => (context.Transaction, commit.Borrowed),

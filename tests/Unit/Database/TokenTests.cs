@@ -171,15 +171,14 @@ public sealed class TokenTests : IDisposable
     private static byte[] Hash(string token) => SHA256.HashData(Encoding.UTF8.GetBytes(token));
 
     [Theory]
-    [InlineData(ProtocolVersion.Current, 23, "admin new old")]
-    [InlineData(ProtocolVersion.Current, 25, "admin new")]
-    [InlineData(ProtocolVersion.First, 25, "admin new old")]
-    public void A_new_token_deletes_those_that_have_expired_a_day_before(int protocol, int hours, string names)
+    [InlineData(23, "admin new old")]
+    [InlineData(25, "admin new")]
+    public void A_new_token_deletes_those_that_have_expired_a_day_before(int hours, string names)
     {
         Do(Create("admin", TokenRole.Admin));
         Do(Create("old", TokenRole.Read, ["a"], lifetimeMs: 1));
 
-        _db.Writer.Begin(_db.NextEntry() with { TimeMs = Tokens.All[1].CreatedMs + (hours * 3_600_000), Protocol = protocol });
+        _db.Writer.Begin(_db.NextEntry() with { TimeMs = Tokens.All[1].CreatedMs + (hours * 3_600_000) });
         Execute(Create("new", TokenRole.Read)).Should().BeOfType<WriteOutcome.Succeeded>();
         _db.Writer.Commit();
 

@@ -313,25 +313,25 @@ public sealed class RaftStorageTests : IDisposable
     }
 
     [Theory]
-    [InlineData(5)]
-    [InlineData(9)]
+    [InlineData(6)]
+    [InlineData(10)]
     public void Unknown_formats_are_rejected_without_a_change(byte format)
     {
         var bytes = CloseWithFormat(format);
         File.WriteAllBytes(FilePath, bytes);
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage($"*has format {format}*reads formats 6 to 8*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage($"*has format {format}*reads formats 7 to 9*");
         File.ReadAllBytes(FilePath).Should().Equal(bytes);
     }
 
     [Fact]
-    public void Log_of_the_previous_format_is_read_and_then_has_the_new_format()
+    public void Log_of_the_oldest_format_is_read_and_keeps_that_format()
     {
-        File.WriteAllBytes(FilePath, CloseWithFormat(6));
+        File.WriteAllBytes(FilePath, CloseWithFormat(7));
 
         Open().Dispose();
 
-        StoredFormat().Should().Be(7, "the previous version must refuse the records that this one adds");
+        StoredFormat().Should().Be(7, "a folder that is refused later must remain usable for the version that wrote it");
     }
 
     [Fact]
@@ -342,7 +342,7 @@ public sealed class RaftStorageTests : IDisposable
         File.Delete(FilePath);
         _storage.RestoreFile();
 
-        StoredFormat().Should().Be(8);
+        StoredFormat().Should().Be(9);
     }
 
     [Fact]

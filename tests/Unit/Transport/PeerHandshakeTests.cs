@@ -86,12 +86,7 @@ public sealed class PeerHandshakeTests
     [Fact]
     public void Nodes_of_the_previous_release_are_accepted_until_the_cluster_has_left_their_protocol()
     {
-        var writer = new WireWriter();
-        (_one with { Protocol = ProtocolVersion.First }).Write(writer);
-
-        // Release 0.4 lacks the last two fields.
-        var reader = new WireReader(writer.Written.Span[..^2]);
-        var old = PeerIdentity.Read(ref reader);
+        var old = _one with { Protocol = ProtocolVersion.Oldest };
         var upgraded = _zero with { ClusterProtocol = ProtocolVersion.Current };
 
         PeerIdentity.Incompatibility(_zero, old).Should().BeNull();
@@ -100,9 +95,40 @@ public sealed class PeerHandshakeTests
         PeerIdentity.Incompatibility(upgraded, _one with { PostponesUpgrade = true }).Should().BeNull();
     }
 
+    [Fact]
+    public void Hello_of_the_previous_release_is_accepted()
+    {
+        byte[] hello = [.. "DDBP"u8, 17 * 2, .. new byte[32]];
+
+        new PeerHandshake(_secret).CreateChallenge(hello).Should().HaveCount(32);
+    }
+
+    [Fact]
+    public void Node_of_version_0_4_is_rejected_with_advice()
+    {
+        var writer = new WireWriter();
+        (_one with { Protocol = ProtocolVersion.Unmarked }).Write(writer);
+
+        // That version lacks the last three fields.
+        var reader = new WireReader(writer.Written.Span[..^3]);
+
+        PeerIdentity.Incompatibility(_zero, PeerIdentity.Read(ref reader)).Should().Match("*version 17*upgraded to DistDb 0.5.0 first");
+    }
+
+    [Fact]
+    public void New_node_does_not_join_a_cluster_that_still_uses_the_protocol_of_version_0_4()
+    {
+        var unformed = _one with { Protocol = ProtocolVersion.Oldest, ClusterProtocol = ProtocolVersion.Unmarked };
+        var member = unformed with { ClusterId = Guid.NewGuid(), HasHistory = true };
+
+        PeerIdentity.Incompatibility(_zero, member).Should().Match("*protocol of DistDb 0.4*without --postpone-upgrade");
+        PeerIdentity.Incompatibility(_zero, unformed).Should().BeNull("0.5.0 reports that version before its cluster has an id");
+        PeerIdentity.Incompatibility(_zero with { HasHistory = true }, member).Should().BeNull("it also does so during a repair");
+    }
+
     [Theory]
     [InlineData(7)]
-    [InlineData(16)] // Release 0.3.
+    [InlineData(16)]
     [InlineData(ProtocolVersion.Current + 1)]
     public void Other_protocol_versions_are_rejected(int version)
     {

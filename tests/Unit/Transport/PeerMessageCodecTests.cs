@@ -46,7 +46,7 @@ public sealed class PeerMessageCodecTests
         ];
 
         messages.Select(message => (int)Encode([message])[0]).Should().Equal(43, 44, 43, 42);
-        messages.Should().OnlyContain(message => message.Protocol == ProtocolVersion.RowHashes);
+        messages.Should().OnlyContain(message => message.Protocol == ProtocolVersion.Oldest);
         Encode(PeerMessageCodec.ReadAll(Encode(messages), _from, _to)).Should().Equal(Encode(messages));
         for (var i = 0; i < 2000; i++)
         {
@@ -56,13 +56,12 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
-    public void Version_0_4_reads_an_internal_error_as_an_SQL_error()
+    public void Internal_error_is_sent_as_an_SQL_error_with_a_flag()
     {
         var refused = new WriteRefused(new(1, 2, 3), new(4), new(FailureCode.Internal, "bug"));
         var bytes = Encode([refused]);
         PeerMessageCodec.ReadAll(bytes, _from, _to).Should().Equal(refused);
 
-        // That version ignores the flags that it does not know.
         bytes[^1] &= 31;
         bytes.Should().Equal(Encode([refused with { Failure = new(FailureCode.SqlError, "bug") }]));
     }
@@ -93,7 +92,7 @@ public sealed class PeerMessageCodecTests
     [InlineData(12)]
     [InlineData(13)]
     [InlineData(14)]
-    public void Kinds_of_chained_replicas_of_version_0_4_are_not_reused(byte kind) =>
+    public void Unused_kinds_are_rejected(byte kind) =>
         FluentActions
             .Invoking(() => PeerMessageCodec.ReadAll([kind, 2, 2], _from, _to))
             .Should()
@@ -106,9 +105,10 @@ public sealed class PeerMessageCodecTests
         var random = new RandomCommands(8);
         var messages = Enumerable.Range(0, 20 * Kinds).Select(i => Message(random, i % Kinds));
 
-        var kinds = messages.Where(m => m.Protocol == ProtocolVersion.First).Select(m => (int)Encode([m])[0]);
+        var kinds = messages.Where(m => m.Protocol == ProtocolVersion.Oldest).Select(m => (int)Encode([m])[0]);
 
-        kinds.Should().BeSubsetOf([.. Enumerable.Range(1, 11), .. Enumerable.Range(20, 18), 40, 41], "the first version knows only these");
+        int[] known = [.. Enumerable.Range(1, 11), 15, 16, .. Enumerable.Range(20, 19), .. Enumerable.Range(40, 5)];
+        kinds.Should().BeSubsetOf(known, "the oldest version knows only these");
     }
 
     private const int Kinds = 26;

@@ -47,6 +47,23 @@ public sealed class PointInTimeTests : IDisposable
 
     public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 1, large: 2)];
 
+    [Fact]
+    public void Write_with_the_protocol_of_version_0_4_is_refused_but_a_later_backup_is_rolled_forward()
+    {
+        var before = BackUp("main");
+        var old = new WriteBatch(_timeMs, 1, [new(new() { Statements = [TestDatabase.Sql("CREATE TABLE old(v)")] }, default)]);
+        _log.Add(EntryKind.Command, LogCommandCodec.Encode(old with { Protocol = ProtocolVersion.Unmarked }));
+        var after = BackUp("main");
+        Write(new WriteCommand { Statements = [TestDatabase.Sql("CREATE TABLE t(v)")] }).Should().Be(1);
+        _archiver.Sweep(isLast: true);
+
+        this.Invoking(_ => Rebuild(before, PointInTimeTarget.Last))
+            .Should()
+            .Throw<PointInTimeException>()
+            .WithMessage("*Entry 2 of the archive uses the protocol of DistDb 0.4*with DistDb 0.5.0*");
+        Rebuild(after, PointInTimeTarget.Last).Result.EntryCount.Should().Be(1);
+    }
+
     [Theory]
     [MemberData(nameof(Seeds))]
     public void Database_can_be_restored_at_any_entry(int seed)
@@ -405,7 +422,7 @@ public sealed class PointInTimeTests : IDisposable
         var backup = BackUp("main");
         Sql("main", "INSERT INTO t VALUES (1)");
         var duplicate = EffectDigest.Of(0, new Failure(FailureCode.Constraint, "", SQLitePCL.raw.SQLITE_CONSTRAINT_UNIQUE));
-        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (2)"), overruled: EffectDigest.Of(0, new WriteEffect(1, 2)));
+        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (2)"), overruled: EffectDigest.Of(0, EffectOfInsert(2, 2)));
         Record(default, Command("main", "UPDATE t SET a = a"), overruled: EffectDigest.OfPosition(_log.LastIndex.Value));
         Record(new(1, 9), Command("main", "INSERT INTO t VALUES (1)"), overruled: duplicate);
         Record(new(1, 3), Command("main", "INSERT OR ROLLBACK INTO t VALUES (1)"), overruled: duplicate);
@@ -430,10 +447,10 @@ public sealed class PointInTimeTests : IDisposable
     {
         Sql("main", "CREATE TABLE t(a)");
         var backup = BackUp("main");
-        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, new WriteEffect(1, 1)));
+        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, EffectOfInsert(1, 1)));
         _archiver.Sweep(isLast: true);
         _overruled.Clear();
-        Record(new(1, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
+        Record(EffectOfInsert(2, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
         using var outvoted = OpenArchive("outvoted", node: 1);
         outvoted.Sweep(isLast: true);
 
@@ -445,11 +462,11 @@ public sealed class PointInTimeTests : IDisposable
     {
         Sql("main", "CREATE TABLE t(a)");
         var backup = BackUp("main");
-        Record(new(1, 1), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, new WriteEffect(1, 2)));
+        Record(EffectOfInsert(1, 1), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, EffectOfInsert(2, 1)));
         var disputed = _log.LastIndex.Value;
         _archiver.Sweep(isLast: true);
         _overruled.Clear();
-        Record(new(1, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
+        Record(EffectOfInsert(2, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
         using var outvoted = OpenArchive("outvoted", node: 1);
         outvoted.Sweep(isLast: true);
 
@@ -481,11 +498,16 @@ public sealed class PointInTimeTests : IDisposable
         await TestModule.CompileAsync(Place("extensions"));
         Sql("main", "CREATE TABLE t(a)");
         var backup = BackUp("main");
-        Record(default, Command("main", "CREATE VIRTUAL TABLE f USING tally"), overruled: null);
+        using var leader = new TestDatabase(new() { Extensions = SqliteExtensions.Read(Place("extensions")) });
+        leader.Do("CREATE TABLE t(a)");
+        var creation = leader.Log(Command("main", "CREATE VIRTUAL TABLE f USING tally")).Single();
+        Record(creation.Effect, creation.Command, overruled: null);
         Statement[] rejected = [TestDatabase.Sql("INSERT INTO f VALUES (-1)"), TestDatabase.Sql("INSERT INTO t VALUES (1), (2)")];
         var refusal = EffectDigest.OfRejectedCommit(SQLitePCL.raw.SQLITE_ERROR);
-        Record(new(3, 2), Command("main", "") with { Statements = rejected, IsTransaction = true }, overruled: refusal);
-        Record(new(1, 1), Command("main", "INSERT INTO t VALUES (3)"), overruled: null);
+        leader.Execute(creation.Command);
+        var transaction = leader.Log(leader.Transaction(rejected)).Single();
+        Record(transaction.Effect, transaction.Command, overruled: refusal);
+        Record(EffectOfInsert(1, 3), Command("main", "INSERT INTO t VALUES (3)"), overruled: null);
         _archiver.Sweep(isLast: true);
         var (path, extensions) = (Path.Combine(Place("made"), "rebuilt"), SqliteExtensions.Read(Place("extensions")));
 
@@ -674,6 +696,14 @@ public sealed class PointInTimeTests : IDisposable
         {
             _overruled[_log.LastIndex.Value] = digest;
         }
+    }
+
+    /// <summary>The effect, with its hash, of inserting one row into the table <c>t</c>.</summary>
+    private static WriteEffect EffectOfInsert(long rowid, long value)
+    {
+        using var database = new TestDatabase();
+        database.Do("CREATE TABLE t(a)");
+        return database.Log(database.Command(TestDatabase.Sql($"INSERT INTO t(rowid, a) VALUES ({rowid}, {value})"))).Single().Effect;
     }
 
     /// <summary>Adds an entry without writes.</summary>

@@ -2,6 +2,10 @@ using System.Formats.Tar;
 using System.Globalization;
 using System.IO.Compression;
 using System.Text.Json;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Raft;
+using DistDb.Node.Storage;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 
@@ -17,9 +21,8 @@ public sealed class UpgradeTests(ITestOutputHelper output)
     private const string LogFolder = "log";
     private const string InsertUser = "INSERT INTO users (username, r, b) VALUES (?, random(), randomblob(100))";
 
-    public static TheoryData<string> Releases => [ThisVersion, .. FixturesLike("release-*.tar.gz")];
-
-    public static TheoryData<string> Backups => [.. FixturesLike("backup-*")];
+    public static TheoryData<string> Releases =>
+        [ThisVersion, .. new DirectoryInfo(Repository.Fixture("")).GetFiles("release-*.tar.gz").Select(file => file.Name)];
 
     [Theory]
     [MemberData(nameof(Releases))]
@@ -72,19 +75,40 @@ public sealed class UpgradeTests(ITestOutputHelper output)
         }
     }
 
+    /// <param name="isInLog">Whether the log begins with an old entry, or the cluster has not left the old protocol.</param>
     [Theory]
-    [MemberData(nameof(Backups))]
-    public async Task Backup_of_an_earlier_version_can_be_restored(string backup)
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Folder_with_the_protocol_of_version_0_4_is_refused_unchanged(bool isInLog)
     {
-        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0, "--postpone-upgrade");
+        var node = cluster.Master;
+        (await node.ExecAsync("CREATE TABLE t AS SELECT 7 AS v")).Status.Should().Be(200);
+        (await node.StopAsync()).Should().Be(0);
+        var databases = Path.GetDirectoryName(node.DatabasePath)!;
+        var logPath = Path.Combine(databases, "..", "raft.db");
+        if (isInLog)
+        {
+            using var log = RaftStorage.Open(logPath, new(0), new());
+            var old = new BootstrapCommand(log.ClusterId!.Value, "any SQLite") { Protocol = ProtocolVersion.Unmarked };
+            var entries = log.Read(new(1), log.LastIndex, int.MaxValue);
+            var first = entries.First(entry => entry.Kind == EntryKind.Command);
+            log.Append(null, [.. entries.Select(entry => entry == first ? entry with { Data = LogCommandCodec.Encode(old) } : entry)]);
+        }
+        else
+        {
+            using var file = PlainSqlite.Open(DatabaseFile.PathIn(databases, DatabaseName.Cluster));
+            PlainSqlite.Run(file, "DELETE FROM _distdb_settings WHERE name = 'protocol'");
+        }
 
-        await RunAsync(cluster, $"distdb restore main --from '{Repository.Fixture(backup)}' --replace");
+        string[] files = [logPath, .. Directory.GetFiles(databases, "*.db")];
+        var before = files.Select(File.ReadAllBytes).ToList();
+        node.Start();
 
-        await AssertUsableAsync(cluster.Master);
+        (await node.WaitForExitAsync()).Should().NotBe(0);
+        node.Log.Should().Contain("uses the protocol of DistDb 0.4").And.Contain("with DistDb 0.5.0, with --log-tail 1");
+        files.Select(File.ReadAllBytes).Should().Equal(before, (now, then) => now.SequenceEqual(then));
     }
-
-    private static IEnumerable<string> FixturesLike(string pattern) =>
-        new DirectoryInfo(Repository.Fixture("")).GetFiles(pattern).Select(file => file.Name);
 
     /// <summary>The old rows, trigger and full-text index work with new writes.</summary>
     private static async Task AssertUsableAsync(ProcessNode master)
@@ -157,12 +181,6 @@ public sealed class UpgradeTests(ITestOutputHelper output)
     {
         await using var content = new GZipStream(File.OpenRead(archive), CompressionMode.Decompress);
         await TarFile.ExtractToDirectoryAsync(content, folder, overwriteFiles: true);
-    }
-
-    private static async Task RunAsync(ProcessCluster cluster, string command)
-    {
-        var (exitCode, printed) = await BashCommand.RunAsync(cluster.Folder, command, ("DISTDB_URL", cluster.Master.Address.ToString()));
-        exitCode.Should().Be(0, printed);
     }
 
     /// <summary>Returns the time of the last insert.</summary>
