@@ -247,30 +247,14 @@ internal sealed record TransactionRequest(
 }
 
 /// <summary>The properties of an interactive transaction.</summary>
-/// <param name="WithoutForeignKeys">Whether the transaction runs without enforcing foreign keys.</param>
 /// <param name="BasisIndex">The log index of the content that <see cref="Reads"/> have seen; null if there are none.</param>
-internal sealed record TransactionStart(string Database, Caller Caller, bool WithoutForeignKeys, long? BasisIndex)
+internal sealed record TransactionStart(string Database, Caller Caller, TransactionRules Rules, long? BasisIndex)
 {
     /// <inheritdoc cref="WriteCommand.AsOf"/>
     public long? AsOf { get; init; }
 
-    /// <summary>Whether only the time between its statements counts towards its time limit.</summary>
-    public bool MayTakeLong { get; init; }
-
     /// <summary>How long it may last, in milliseconds; 0 for the leader's limit.</summary>
     public int DurationMs { get; init; }
-
-    /// <summary>Whether it runs without a turn.</summary>
-    public bool IsConcurrent { get; init; }
-
-    /// <summary>Whether its first write takes the turn although it <see cref="IsConcurrent"/>, so that only its reads conflict.</summary>
-    public bool LocksAtFirstWrite { get; init; }
-
-    /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them.</summary>
-    public bool HidesIds { get; init; }
-
-    /// <summary>Whether the same applies at least to rowids that are no INTEGER PRIMARY KEY.</summary>
-    public bool HidesRowids { get; init; }
 
     /// <summary>The reads that the client's node has answered.</summary>
     public IReadOnlyList<SeenResult> Reads { get; init; } = [];

@@ -274,14 +274,14 @@ internal static class PeerMessageCodec
         {
             writer.WriteText(start.Database);
             WriteCaller(writer, start.Caller);
-            writer.WriteBool(start.WithoutForeignKeys);
+            writer.WriteBool(start.Rules.WithoutForeignKeys);
             writer.WriteSigned(start.BasisIndex ?? -1);
             writer.WriteSigned(start.AsOf ?? -1);
-            writer.WriteBool(start.MayTakeLong);
-            writer.WriteBool(start.IsConcurrent);
-            writer.WriteBool(start.LocksAtFirstWrite);
-            writer.WriteBool(start.HidesIds);
-            writer.WriteBool(start.HidesRowids);
+            writer.WriteBool(start.Rules.MayTakeLong);
+            writer.WriteBool(start.Rules.IsConcurrent);
+            writer.WriteBool(start.Rules.LocksAtFirstWrite);
+            writer.WriteBool(start.Rules.HidesIds);
+            writer.WriteBool(start.Rules.HidesRowids);
             writer.WriteSigned(start.DurationMs);
             writer.WriteSigned(start.ReadsMs);
             WriteSeenResults(writer, start.Reads);
@@ -327,21 +327,7 @@ internal static class PeerMessageCodec
         var remainingMs = reader.ReadInt32();
         var has = reader.ReadByte();
         var via = reader.ReadSigned();
-        var start =
-            (has & 1) != 0
-                ? new TransactionStart(reader.ReadText(), ReadCaller(ref reader), reader.ReadBool(), ReadOptionalIndex(ref reader))
-                {
-                    AsOf = ReadOptionalIndex(ref reader),
-                    MayTakeLong = reader.ReadBool(),
-                    IsConcurrent = reader.ReadBool(),
-                    LocksAtFirstWrite = reader.ReadBool(),
-                    HidesIds = reader.ReadBool(),
-                    HidesRowids = reader.ReadBool(),
-                    DurationMs = reader.ReadInt32(),
-                    ReadsMs = reader.ReadInt32(),
-                    Reads = ReadSeenResults(ref reader),
-                }
-                : null;
+        var start = (has & 1) != 0 ? ReadStart(ref reader) : null;
         return new(term, id, number, remainingMs, start, (has & 2) != 0 ? LogCommandCodec.ReadStatement(ref reader) : null)
         {
             Describes = (has & 4) != 0,
@@ -349,6 +335,28 @@ internal static class PeerMessageCodec
             Borrows = (has & 16) != 0,
             Borrowed = (has & 32) != 0 ? ReadWork(ref reader) : null,
             Via = via is >= 0 and <= int.MaxValue ? new((int)via) : null,
+        };
+    }
+
+    private static TransactionStart ReadStart(ref WireReader reader)
+    {
+        var (database, caller, withoutForeignKeys) = (reader.ReadText(), ReadCaller(ref reader), reader.ReadBool());
+        var (basisIndex, asOf) = (ReadOptionalIndex(ref reader), ReadOptionalIndex(ref reader));
+        var rules = new TransactionRules
+        {
+            WithoutForeignKeys = withoutForeignKeys,
+            MayTakeLong = reader.ReadBool(),
+            IsConcurrent = reader.ReadBool(),
+            LocksAtFirstWrite = reader.ReadBool(),
+            HidesIds = reader.ReadBool(),
+            HidesRowids = reader.ReadBool(),
+        };
+        return new(database, caller, rules, basisIndex)
+        {
+            AsOf = asOf,
+            DurationMs = reader.ReadInt32(),
+            ReadsMs = reader.ReadInt32(),
+            Reads = ReadSeenResults(ref reader),
         };
     }
 

@@ -10,8 +10,8 @@ namespace DistDb.Node.Database.Writes;
 /// again, with the same random numbers. If others have written in the meantime, each result must be the one that the client saw.
 /// </summary>
 /// <param name="context">Its time and random seed.</param>
-/// <param name="withoutForeignKeys">Whether foreign keys are not enforced.</param>
-internal sealed class TransactionJournal(TransactionContext context, bool withoutForeignKeys)
+/// <param name="rules">The rules that its client has chosen.</param>
+internal sealed class TransactionJournal(TransactionContext context, TransactionRules rules = default)
 {
     private readonly List<InteractiveStep> _steps = [];
     private List<Statement> _statements = [];
@@ -49,16 +49,11 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
     /// <summary>Its time and random seed. The time moves on when its statements are repeated after other writes.</summary>
     public TransactionContext Context { get; set; } = context;
 
-    public bool WithoutForeignKeys { get; } = withoutForeignKeys;
+    /// <inheritdoc cref="TransactionRules.WithoutForeignKeys"/>
+    public bool WithoutForeignKeys => rules.WithoutForeignKeys;
 
-    /// <summary>Whether it has begun without its turn, so that its client expects conflicts.</summary>
-    public bool IsConcurrent { get; init; }
-
-    /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them. Then they may change.</summary>
-    public bool HidesIds { get; init; }
-
-    /// <summary>Whether the same applies at least to rowids that are no INTEGER PRIMARY KEY.</summary>
-    public bool HidesRowids { get; init; }
+    /// <inheritdoc cref="TransactionRules.HidesRowids"/>
+    public bool HidesRowids => rules.HidesRowids;
 
     /// <summary>The entry whose content its first reads have seen; null if it has made none before it came to the leader.</summary>
     public long? BasisIndex { get; init; }
@@ -147,7 +142,7 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
     /// <summary>The digest of what the client learns from a statement.</summary>
     internal UInt128 DigestOf(StatementResult? result, Failure? failure, InteractiveStatementKind kind) =>
         SeenResult.DigestOf(
-            result is not null && (HidesIds || kind != InteractiveStatementKind.Write) ? result with { LastInsertId = 0 } : result,
+            result is not null && (rules.HidesIds || kind != InteractiveStatementKind.Write) ? result with { LastInsertId = 0 } : result,
             failure
         );
 
@@ -184,7 +179,7 @@ internal sealed class TransactionJournal(TransactionContext context, bool withou
         };
 
     private Failure Busy(string cause) =>
-        !IsConcurrent
+        !rules.IsConcurrent
             ? Irreproducible
             : new(
                 FailureCode.Busy,

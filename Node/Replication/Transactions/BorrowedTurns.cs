@@ -65,7 +65,10 @@ internal sealed class BorrowedTurns(
     /// <summary>Whether a transaction's first request should ask for the turn instead of carrying its statement, if it has one.</summary>
     public bool ShouldBorrow(NodeId leader, TransactionStart start, Statement? statement) =>
         leader != self
-        && (!start.IsConcurrent || (start.LocksAtFirstWrite && statement is not null && !new StatementShape(statement.Sql).IsRead))
+        && (
+            !start.Rules.IsConcurrent
+            || (start.Rules.LocksAtFirstWrite && statement is not null && !new StatementShape(statement.Sql).IsRead)
+        )
         && (statement is null || IsAboutRows(statement.Sql))
         && databases.RefusalToWrite(start.Database) is null
         && health.IsTrusted(start.Database)

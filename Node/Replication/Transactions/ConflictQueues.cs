@@ -60,7 +60,7 @@ internal sealed class ConflictQueues(TimeProvider time)
         }
 
         // Inserts conflict because of their generated keys, whatever their values are, unless the client does not see the keys.
-        var showsKeys = !transaction.Start.HidesIds || statement.Sql.Contains("RETURNING", StringComparison.OrdinalIgnoreCase);
+        var showsKeys = !transaction.Start.Rules.HidesIds || statement.Sql.Contains("RETURNING", StringComparison.OrdinalIgnoreCase);
         var values =
             showsKeys && new SqlTokens(statement.Sql).IsKeyword("INSERT")
                 ? []

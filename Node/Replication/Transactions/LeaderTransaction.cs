@@ -129,7 +129,7 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
 
     /// <summary>The time that counts towards its limits. Statements that may take long have their own limits.</summary>
     public TimeSpan AgeAt(TimeProvider time) =>
-        time.GetElapsedTime(BegunAt) - (Start.MayTakeLong ? Spent - TimeSpan.FromMilliseconds(Start.ReadsMs) : TimeSpan.Zero);
+        time.GetElapsedTime(BegunAt) - (Start.Rules.MayTakeLong ? Spent - TimeSpan.FromMilliseconds(Start.ReadsMs) : TimeSpan.Zero);
 
     /// <summary>Reserves memory for its statements so far, and for a request or response of this size. False if there is none.</summary>
     public bool TryReserve(long messageBytes) =>

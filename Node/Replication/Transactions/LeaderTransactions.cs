@@ -546,7 +546,7 @@ internal sealed class LeaderTransactions(
 
         if (
             !transaction.NeedsTurn
-            && (!transaction.Start.IsConcurrent || request.Borrows || transaction.IsLong || IsLockingWrite(transaction, request))
+            && (!transaction.Start.Rules.IsConcurrent || request.Borrows || transaction.IsLong || IsLockingWrite(transaction, request))
         )
         {
             transaction.NeedsTurn = true;
@@ -574,7 +574,9 @@ internal sealed class LeaderTransactions(
 
     /// <summary>A read also comes to the leader if it has failed on its own node. In SQLite, that takes no lock.</summary>
     private static bool IsLockingWrite(LeaderTransaction transaction, TransactionRequest request) =>
-        transaction.Start.LocksAtFirstWrite && request is { Describes: false, Statement.Sql: var sql } && !new StatementShape(sql).IsRead;
+        transaction.Start.Rules.LocksAtFirstWrite
+        && request is { Describes: false, Statement.Sql: var sql }
+        && !new StatementShape(sql).IsRead;
 
     private Failure? Refusal(TransactionStart start) =>
         start.Database == DatabaseName.Cluster ? DatabaseSet.NoSuchDatabase(start.Database)

@@ -308,7 +308,7 @@ internal sealed class Transaction(
     }
 
     /// <summary>Whether the current time counts towards its age. Statements on the leader, and long ones, have their own limits.</summary>
-    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !options.MayTakeLong);
+    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !options.Rules.MayTakeLong);
 
     private TimeSpan AgeAt(Progress progress, long now) =>
         progress.Age + (IsCounting(progress) ? owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
@@ -543,7 +543,7 @@ internal sealed class Transaction(
         };
 
         // The leader compares the results, executes the statements again, and also records their changes.
-        limit += options.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
+        limit += options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
         limit += commit.Borrowed?.CheckTime ?? TimeSpan.Zero;
         var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
         EndTurn((result as WriteResult.NotDone)?.Failure);
@@ -720,15 +720,10 @@ internal sealed class Transaction(
                         return new(null, Loss ?? Lost(), IsOver: true);
                     }
 
-                    start = new(options.Database, options.Caller, options.WithoutForeignKeys, _basis)
+                    start = new(options.Database, options.Caller, options.Rules, _basis)
                     {
                         AsOf = _asOf,
-                        MayTakeLong = options.MayTakeLong,
                         DurationMs = (int)(options.Duration?.TotalMilliseconds ?? 0),
-                        IsConcurrent = options.Mode != TransactionMode.Immediate,
-                        LocksAtFirstWrite = options.LocksAtFirstWrite,
-                        HidesIds = options.HidesIds,
-                        HidesRowids = options.HidesRowids,
                         Reads = _reads,
                         ReadsMs = (int)Math.Min(_readTime.TotalMilliseconds, int.MaxValue),
                     };

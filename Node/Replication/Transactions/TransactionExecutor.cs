@@ -31,13 +31,7 @@ internal sealed class TransactionExecutor(
     /// <summary>The journal of a transaction that has at most read from a snapshot so far.</summary>
     public static TransactionJournal NewJournal(TransactionStart start, TransactionContext context)
     {
-        var content = new TransactionJournal(context, start.WithoutForeignKeys)
-        {
-            IsConcurrent = start.IsConcurrent,
-            HidesIds = start.HidesIds,
-            HidesRowids = start.HidesRowids,
-            BasisIndex = start.BasisIndex,
-        };
+        var content = new TransactionJournal(context, start.Rules) { BasisIndex = start.BasisIndex };
         foreach (var read in start.Reads)
         {
             content.AddRead(read);

@@ -41,9 +41,6 @@ internal sealed record TransactionOptions
     /// <summary>The client and its token.</summary>
     public Caller Caller => StoredToken.CallerOf(Client, Token);
 
-    /// <inheritdoc cref="StoredToken.MayTakeLong"/>
-    public bool MayTakeLong => Token?.MayTakeLong ?? true;
-
     /// <summary>How long others wait for it, at most 24 days; null for <see cref="TransactionLimits.Timeout"/>.</summary>
     public TimeSpan? Duration { get; init; }
 
@@ -62,15 +59,24 @@ internal sealed record TransactionOptions
     /// <summary>Whether the client does not learn the ids of inserted rows unless it selects them. Then they cause no conflicts.</summary>
     public bool HidesIds { get; init; }
 
-    /// <summary>
-    /// Whether results lack the rowids that are no INTEGER PRIMARY KEY, so that inserts with different keys of their own do not conflict.
-    /// Not in a deferred transaction: that is SQLite's <c>BEGIN</c>, and applications for SQLite may use any rowid.
-    /// </summary>
-    public bool HidesRowids => Mode == TransactionMode.Concurrent && !HidesIds;
-
     /// <summary>Whether inserted rows may get other rowids at the commit than at first.</summary>
-    public bool MayRenumberRows => HidesIds || HidesRowids;
+    public bool MayRenumberRows => Rules.HidesIds || Rules.HidesRowids;
 
     /// <summary>Whether foreign keys are not enforced.</summary>
     public bool WithoutForeignKeys { get; init; }
+
+    /// <summary>The rules that follow from these options.</summary>
+    public TransactionRules Rules =>
+        new()
+        {
+            WithoutForeignKeys = WithoutForeignKeys,
+            MayTakeLong = Token?.MayTakeLong ?? true,
+            IsConcurrent = Mode != TransactionMode.Immediate,
+            LocksAtFirstWrite = LocksAtFirstWrite,
+            HidesIds = HidesIds,
+
+            // Inserts with different keys of their own then do not conflict. A deferred transaction is SQLite's BEGIN, and applications
+            // for SQLite may use any rowid.
+            HidesRowids = Mode == TransactionMode.Concurrent && !HidesIds,
+        };
 }

@@ -260,7 +260,7 @@ public sealed class ChangeFeedTests : IDisposable
     {
         _database.Do("CREATE TABLE t(id INTEGER PRIMARY KEY)");
         var from = _database.Writer.AppliedIndex;
-        var transaction = new TransactionJournal(new(Guid.NewGuid(), TestDatabase.StartMs, 5), withoutForeignKeys: false);
+        var transaction = new TransactionJournal(new(Guid.NewGuid(), TestDatabase.StartMs, 5));
         _database
             .Writer.Step(transaction, TestDatabase.Sql("INSERT INTO t VALUES (1)"), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan)
             .Failure.Should()

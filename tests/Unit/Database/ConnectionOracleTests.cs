@@ -129,11 +129,10 @@ public sealed class ConnectionOracleTests : IDisposable
     private TransactionJournal? Transact()
     {
         _history.Add("-- interactive");
-        var transaction = new TransactionJournal(new(Guid.Empty, TestDatabase.StartMs, (ulong)_random.Next()), withoutForeignKeys: false)
-        {
-            IsConcurrent = true,
-            HidesRowids = true,
-        };
+        var transaction = new TransactionJournal(
+            new(Guid.Empty, TestDatabase.StartMs, (ulong)_random.Next()),
+            new() { IsConcurrent = true, HidesRowids = true }
+        );
         for (var count = _random.Next(1, 6); count > 0; count--)
         {
             var (statement, isDescribed) = (TestDatabase.Sql(_sql.Next()) with { Counters = new(0, 0) }, _random.Next(8) == 0);

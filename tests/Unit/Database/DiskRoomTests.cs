@@ -105,7 +105,7 @@ public sealed class DiskRoomTests : IDisposable
         var writer = _database.Writer;
         writer.Begin(_database.NextEntry());
         writer.Execute(_database.Command(Sql("INSERT INTO t VALUES (1)")), 0, new(true), Timeout.InfiniteTimeSpan);
-        var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5), withoutForeignKeys: false);
+        var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5));
         _otherBytes = 27 * MiB;
 
         // A statement that is postponed for its time limit is rolled back like one that is refused.

@@ -128,12 +128,14 @@ internal sealed class EffectScript : IDisposable
                 return EndEntry(options, Write(verb == "transaction", options, statements));
             case "begin":
                 _counters = options.Contains("no-counters") ? null : new(7, 3);
-                _transaction = new(new(Guid.Empty, TestDatabase.StartMs, Seed: 5), options.Contains("no-foreign-keys"))
+                var rules = new TransactionRules
                 {
+                    WithoutForeignKeys = options.Contains("no-foreign-keys"),
                     IsConcurrent = true,
                     HidesIds = options.Contains("hides-ids"),
                     HidesRowids = options.Contains("hides-rowids"),
                 };
+                _transaction = new(new(Guid.Empty, TestDatabase.StartMs, Seed: 5), rules);
                 return null;
             case "step" or "describe" or "commit" when _transaction is null:
                 return "no transaction";

@@ -45,7 +45,7 @@ public sealed class LargeRollbackTests : IDisposable
     [Fact]
     public void A_large_statement_that_fails_ends_its_interactive_transaction()
     {
-        var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 1), withoutForeignKeys: false);
+        var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 1));
         var outcome = _database.Writer.Step(transaction, Sql(Large), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
         (outcome.Failure!.Code, outcome.IsOver)
             .Should()

@@ -11,10 +11,7 @@ public sealed class StatementsOnEntryTests : IDisposable
     private static readonly WriteRights _rights = new(MayChangeSchema: true);
 
     private readonly TestDatabase _database = new() { ChangesBytesMax = 1 << 20 };
-    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid(), StartMs, 1), withoutForeignKeys: false)
-    {
-        IsConcurrent = true,
-    };
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid(), StartMs, 1), new() { IsConcurrent = true });
 
     public StatementsOnEntryTests()
     {
@@ -54,7 +51,7 @@ public sealed class StatementsOnEntryTests : IDisposable
     [Fact]
     public void No_statement_runs_while_the_entry_is_rolled_back()
     {
-        Writer.Step(new(new(Guid.NewGuid()), false), Sql("INSERT OR ROLLBACK INTO t VALUES (1, 0)"), _rights, Timeout.InfiniteTimeSpan);
+        Writer.Step(new(new(Guid.NewGuid())), Sql("INSERT OR ROLLBACK INTO t VALUES (1, 0)"), _rights, Timeout.InfiniteTimeSpan);
 
         Step("SELECT count(*) FROM t").IsPostponed.Should().BeTrue();
         Writer.Commit();

@@ -50,7 +50,7 @@ public sealed class VirtualTableStateTests : IDisposable
             $"CREATE VIRTUAL TABLE f USING {module}"
         );
         var read = TestDatabase.Sql("SELECT f.name FROM f, pragma_table_info('t') WHERE f.rowid = 1");
-        var transaction = new TransactionJournal(new(Guid.NewGuid()), withoutForeignKeys: false);
+        var transaction = new TransactionJournal(new(Guid.NewGuid()));
         database.Writer.Step(transaction, read, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
 
         database.Fail("INSERT INTO t SELECT name FROM f WHERE rowid = 1");
@@ -254,7 +254,7 @@ public sealed class VirtualTableStateTests : IDisposable
     /// <summary>Begins an interactive transaction on the leader.</summary>
     private Func<string, StepOutcome> Begin()
     {
-        TransactionJournal transaction = new(new(Guid.Empty), withoutForeignKeys: false);
+        TransactionJournal transaction = new(new(Guid.Empty));
         return sql => _leader.Writer.Step(transaction, TestDatabase.Sql(sql), new(MayChangeSchema: true), Timeout.InfiniteTimeSpan);
     }
 

@@ -11,7 +11,7 @@ public sealed class WriterStageTests : IDisposable
     private static readonly WriteRights _rights = new(MayChangeSchema: true);
 
     private readonly TestDatabase _database = new();
-    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), withoutForeignKeys: false) { IsConcurrent = true };
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), new() { IsConcurrent = true });
 
     public WriterStageTests() => _database.Do("CREATE TABLE t(a UNIQUE)", "CREATE TABLE child(a REFERENCES t(a))");
 

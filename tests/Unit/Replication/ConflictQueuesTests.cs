@@ -79,7 +79,7 @@ public sealed class ConflictQueuesTests
         var transactions = new[] { first, second }
             .Select(value =>
             {
-                var start = new TransactionStart("main", Caller.Node, false, null) { HidesIds = hidesIds };
+                var start = new TransactionStart("main", Caller.Node, new() { HidesIds = hidesIds }, null);
                 var transaction = new LeaderTransaction(Guid.NewGuid(), new(0), start, new MemoryBudget(0).Open())
                 {
                     RequestDeadline = _time.DeadlineAfter(TimeSpan.FromSeconds(5)),

@@ -267,7 +267,7 @@ public sealed class WriteQueueTests
         queue.Take(lane, null, _term).Select(w => w.Command.Id.Sequence);
 
     private static LeaderTransaction Transaction(string database) =>
-        new(Guid.NewGuid(), new(1), new(database, Caller.Node, false, null), new MemoryBudget(0).Open());
+        new(Guid.NewGuid(), new(1), new(database, Caller.Node, default, null), new MemoryBudget(0).Open());
 
     private ForwardedWrite Write(int bytes, string database = "main") =>
         new(

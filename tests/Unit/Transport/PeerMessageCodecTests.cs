@@ -39,7 +39,7 @@ public sealed class PeerMessageCodecTests
         var work = new BorrowedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: 2);
         PeerMessage[] messages =
         [
-            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, false, null), null) { Borrows = true },
+            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, default, null), null) { Borrows = true },
             new TransactionReply(new(1), id, 1, IsOver: false, null, null) { Grant = new(new(5), new(id, 6, ulong.MaxValue)) },
             new TransactionRequest(new(1), id, 2, 100, null, work.Statements[0].Statement) { Borrowed = work },
             new ForwardedWrite(new(1), 1, 100, 0, new() { Interactive = new(id), Borrowed = work with { Master = null } }),
@@ -184,6 +184,17 @@ public sealed class PeerMessageCodecTests
     private static PeerMessage Message(RandomCommands random, int kind)
     {
         bool Bool() => random.Next(2) == 0;
+
+        TransactionRules Rules() =>
+            new()
+            {
+                WithoutForeignKeys = Bool(),
+                MayTakeLong = Bool(),
+                IsConcurrent = Bool(),
+                LocksAtFirstWrite = Bool(),
+                HidesIds = Bool(),
+                HidesRowids = Bool(),
+            };
         LogIndex Index() => new(random.Next(1000));
         Term Term() => new(random.Next(1000));
         WriteId Id() => new(random.Next(9), (ulong)random.Long(), random.Long());
@@ -266,10 +277,9 @@ public sealed class PeerMessageCodecTests
                 random.Next(10_000),
                 Bool()
                     ? null
-                    : new(random.Text(), Caller(), Bool(), Bool() ? null : random.Next(1000))
+                    : new(random.Text(), Caller(), Rules(), Bool() ? null : random.Next(1000))
                     {
                         AsOf = Bool() ? null : random.Next(1000),
-                        MayTakeLong = Bool(),
                         DurationMs = random.Next(1000),
                     },
                 Bool() ? null

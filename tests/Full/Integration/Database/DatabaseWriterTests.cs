@@ -378,7 +378,7 @@ public sealed class DatabaseWriterTests : IDisposable
     {
         _database.Do("CREATE TABLE t(a)");
         var writer = _database.Writer;
-        var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5), withoutForeignKeys: false);
+        var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5));
 
         // Larger than the cache, so SQLite writes thousands of pages before the commit.
         Step("INSERT INTO t VALUES (zeroblob(20000000))").Failure.Should().BeNull();

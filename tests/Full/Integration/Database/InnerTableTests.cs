@@ -45,7 +45,7 @@ public sealed class InnerTableTests : IDisposable
 
         database.Fail("INSERT INTO v VALUES (-2)").Code.Should().Be(FailureCode.SqlError);
         database.Do("INSERT INTO v VALUES (1)");
-        TransactionJournal transaction = new(new(Guid.Empty), withoutForeignKeys: false);
+        TransactionJournal transaction = new(new(Guid.Empty));
         database
             .Writer.Step(transaction, TestDatabase.Sql("INSERT INTO v VALUES (-2)"), new(true), Timeout.InfiniteTimeSpan)
             .IsOver.Should()
