@@ -10,6 +10,7 @@ using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
+using static DistDb.Node.Replication.Transactions.TransactionPlace;
 using static DistDb.Node.Replication.Transactions.TransactionStage;
 
 namespace DistDb.Node.Replication.Transactions;
@@ -33,11 +34,33 @@ internal abstract record TransactionStage
     public sealed record Unknown(Failure Reason) : TransactionStage;
 }
 
+/// <summary>Where the statements of a <see cref="Transaction"/> run, with the resources that it holds there.</summary>
+internal abstract record TransactionPlace
+{
+    /// <summary>It has neither a snapshot nor a leader.</summary>
+    public sealed record Nowhere : TransactionPlace;
+
+    /// <summary>It reads from a snapshot on this node, until its first write.</summary>
+    public sealed record OnSnapshot(ReadSnapshot Snapshot, DatabaseLease Lease) : TransactionPlace;
+
+    /// <summary>The leader of a term executes its statements (<see cref="LeaderTransactions"/>).</summary>
+    /// <param name="RequestCount">The number of completed requests. While it is 0, the transaction can still change its leader.</param>
+    public record OnLeader(NodeId Leader, Term Term, int RequestCount) : TransactionPlace;
+
+    /// <summary>
+    /// The leader has lent it the turn, so this node executes its statements (<see cref="BorrowedTurns"/>). That ends when the leader has
+    /// answered the request or commit that returns the turn.
+    /// </summary>
+    public sealed record WithTurn(NodeId Leader, Term Term, int RequestCount, BorrowedTurn Turn) : OnLeader(Leader, Term, RequestCount);
+
+    /// <summary>The place that remains when the snapshot or the turn is given up.</summary>
+    public TransactionPlace WithoutResources() => this is OnLeader at ? new OnLeader(at.Leader, at.Term, at.RequestCount) : new Nowhere();
+}
+
 /// <summary>
-/// An interactive transaction, on the client's node. It reads from a snapshot on this node until its first write. After that it runs on the
-/// leader (<see cref="LeaderTransactions"/>), and this class forwards the statements, unless it has borrowed the turn
-/// (<see cref="BorrowedTurns"/>). Only <see cref="Move"/> changes its stage. Not thread safe, except for <see cref="Stage"/>,
-/// <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="ReportProgress"/> and <see cref="FindTimeout"/>.
+/// An interactive transaction, on the client's node. Only <see cref="Move"/> changes its stage, and until it ends, only
+/// <see cref="Relocate"/> changes its place. Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>,
+/// <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="ReportProgress"/> and <see cref="FindTimeout"/>.
 /// </summary>
 internal sealed class Transaction(
     Guid id,
@@ -62,9 +85,10 @@ internal sealed class Transaction(
     /// <summary>The memory for a savepoint in addition to its name.</summary>
     private const int SavepointBytes = 32;
 
-    // Guards changes of the stage, and the memory with what it counts.
+    // Guards changes of the stage and the place, and the memory with what it counts.
     private readonly Lock _lock = new();
     private volatile TransactionStage _stage = new Open();
+    private volatile TransactionPlace _place = new Nowhere();
 
     // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes.
     private readonly MemoryReservation _memory = owner.Limits.Memory.Open(options.Token?.Share);
@@ -77,17 +101,11 @@ internal sealed class Transaction(
     private Failure? _writeRefusal;
     private long _readBytes;
     private TimeSpan _readTime;
-    private Reading? _reading;
-    private (NodeId Leader, Term Term)? _leader;
     private long? _basis;
-
-    // From the grant until the leader has answered the request or commit that returns it.
-    private BorrowedTurn? _turn;
 
     // The database that it belongs to; null until this node has it.
     private DatabaseId? _database;
     private long? _asOf = options.AsOf;
-    private int _number;
     private TimeSpan _leaderTime;
 
     // What operators see.
@@ -119,13 +137,13 @@ internal sealed class Transaction(
     public bool IsOver => _stage is not (Open or Committing);
 
     /// <summary>Whether it has a snapshot on this node.</summary>
-    internal bool IsReading => _reading is not null;
+    internal bool IsReading => _place is OnSnapshot;
 
     /// <summary>The term of the leader that executes it; null until its first request there.</summary>
-    internal Term? Term => _leader?.Term;
+    internal Term? Term => (_place as OnLeader)?.Term;
 
     /// <summary>The memory that it keeps on this node, in bytes.</summary>
-    internal long MemoryBytes => _memory.Bytes + (_turn?.MemoryBytes ?? 0);
+    internal long MemoryBytes => _memory.Bytes + ((_place as WithTurn)?.Turn.MemoryBytes ?? 0);
 
     /// <summary>
     /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
@@ -221,7 +239,7 @@ internal sealed class Transaction(
     public void KeepAlive()
     {
         Enter(isRunning: false, _progress.Sql);
-        if (_leader is var (leader, term))
+        if (_place is OnLeader(var leader, var term, _))
         {
             leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true });
         }
@@ -230,7 +248,7 @@ internal sealed class Transaction(
     /// <summary>Reports a borrowed turn's activity to the leader, which sees no statements but enforces the time limits.</summary>
     internal void ReportProgress()
     {
-        if (Volatile.Read(ref _turn)?.TakeProgress() is { } work && _leader is var (leader, term))
+        if (_place is WithTurn(var leader, var term, _, var turn) && turn.TakeProgress() is { } work)
         {
             leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true, Borrowed = work });
         }
@@ -341,13 +359,13 @@ internal sealed class Transaction(
         }
 
         var outcome =
-            _leader is not null || options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken)
+            _place is OnLeader || options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken)
             // A client that creates a savepoint is about to write.
             : control is not null || IsFirstWrite(statement) ? await UpgradeAsync(statement, deadline, cancellationToken)
             : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
 
         // The rows of the snapshot were reserved while they were read.
-        return _leader is null || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
+        return _place is not OnLeader || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
             ? outcome
             : new(null, Lose(MemoryBudget.ExhaustedInTransaction), IsOver: true);
     }
@@ -356,7 +374,7 @@ internal sealed class Transaction(
     /// Whether the transaction begins with a write. That needs no snapshot, so it does not depend on other clients' reads.
     /// </summary>
     private bool IsFirstWrite(Statement statement) =>
-        _reading is null
+        _place is Nowhere
         && options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
         && WriteSyntax.IsWrite(statement.Sql);
 
@@ -375,12 +393,12 @@ internal sealed class Transaction(
         CancellationToken cancellationToken
     )
     {
-        if (_reading is null && await OpenSnapshotAsync(deadline, cancellationToken) is { } refusal)
+        if (_place is Nowhere && await OpenSnapshotAsync(deadline, cancellationToken) is { } refusal)
         {
             return new(null, refusal, IsOver: true);
         }
 
-        var outcome = _reading is { } reading
+        var outcome = _place is OnSnapshot reading
             ? await ReadAsync(reading, statement, describes: false, memory, deadline, cancellationToken)
             : new ReadOutcome.Failed(Lost());
         switch (outcome)
@@ -427,7 +445,7 @@ internal sealed class Transaction(
 
         Enter(isRunning: false, _progress.Sql);
         var deadline = owner.Time.DeadlineAfter(limit);
-        if (_leader is not null && !IsOver)
+        if (_place is OnLeader && !IsOver)
         {
             var outcome = await SendAsync(statement, deadline, cancellationToken, describes: true);
             return outcome.Failure is { } failure
@@ -436,7 +454,7 @@ internal sealed class Transaction(
         }
 
         var described = await (
-            _reading is { } reading
+            _place is OnSnapshot reading
                 ? ReadAsync(reading, statement, describes: true, memory, deadline, cancellationToken)
                 : reads.DescribeAsync(options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
         );
@@ -463,9 +481,10 @@ internal sealed class Transaction(
         WriteResult result = new WriteResult.NotDone(Unanswered);
         try
         {
-            return result = _leader is null
-                ? new WriteResult.Done(position.AppliedOf(options.Database), [])
-                : await ReplicateAsync(key, limit, cancellationToken);
+            return result =
+                _place is OnLeader
+                    ? await ReplicateAsync(key, limit, cancellationToken)
+                    : new WriteResult.Done(position.AppliedOf(options.Database), []);
         }
         finally
         {
@@ -498,6 +517,7 @@ internal sealed class Transaction(
     private bool Move(TransactionStage from, TransactionStage to)
     {
         Invariant.Check((from, to) is (Open, Committing or RolledBack) or (Committing, not Committing), "a transaction skips no stage");
+        TransactionPlace left;
         lock (_lock)
         {
             if (_stage != from)
@@ -514,12 +534,12 @@ internal sealed class Transaction(
 
             // The list of reads is replaced, because a message may still refer to it.
             (_reads, _savepoints, _progress) = ([], new(), _progress with { Sql = "" });
+            (left, _place) = (_place, _place.WithoutResources());
             _memory.Dispose();
         }
 
-        EndSnapshot();
-        EndTurn(failure: null);
-        if (to is not Committed && _leader is { } leader)
+        Release(left, failure: null);
+        if (to is not Committed && left is OnLeader leader)
         {
             // This frees the turn at once. It cannot undo a commit that the leader has already proposed.
             leaderCalls.Abandon(leader.Leader, new(leader.Term, id, int.MaxValue, 0, null, null));
@@ -527,6 +547,38 @@ internal sealed class Transaction(
 
         owner.Forget(this);
         return true;
+    }
+
+    /// <summary>Changes the place, and releases the resources of the previous one.</summary>
+    /// <param name="failure">The leader's error for the request or commit that has returned the turn, or null.</param>
+    /// <returns>False if another thread has ended the transaction. The resources of the new place are then released instead.</returns>
+    private bool Relocate(TransactionPlace to, Failure? failure = null)
+    {
+        var (left, isMoved) = (to, false);
+        lock (_lock)
+        {
+            if (!IsOver)
+            {
+                Invariant.Check(to is OnLeader || _place is not OnLeader { RequestCount: > 0 }, "a transaction stays with its leader");
+                (left, _place, isMoved) = (_place, to, true);
+            }
+        }
+
+        Release(left, failure);
+        return isMoved;
+    }
+
+    private void Release(TransactionPlace place, Failure? failure)
+    {
+        if (place is OnSnapshot(var snapshot, var lease))
+        {
+            snapshot.Dispose();
+            lease.Dispose();
+        }
+        else if (place is WithTurn { Turn: var turn })
+        {
+            borrowed.End(turn, failure);
+        }
     }
 
     /// <summary>Sends the commit as a write, to which the leader adds the statements.</summary>
@@ -537,7 +589,7 @@ internal sealed class Transaction(
             Database = options.Database,
             IsTransaction = true,
             Interactive = new(id),
-            Borrowed = _turn is { } turn ? borrowed.Return(turn) : null,
+            Borrowed = _place is WithTurn { Turn: var turn } ? borrowed.Return(turn) : null,
             IdempotencyKey = key,
             Caller = options.Caller,
         };
@@ -546,7 +598,7 @@ internal sealed class Transaction(
         limit += options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
         limit += commit.Borrowed?.CheckTime ?? TimeSpan.Zero;
         var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
-        EndTurn((result as WriteResult.NotDone)?.Failure);
+        Relocate(_place.WithoutResources(), (result as WriteResult.NotDone)?.Failure);
 
         // The advice of these errors is meant for a write that can be sent again.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
@@ -611,7 +663,7 @@ internal sealed class Transaction(
 
     /// <summary>Reads from the snapshot.</summary>
     private async Task<ReadOutcome> ReadAsync(
-        Reading reading,
+        OnSnapshot reading,
         Statement statement,
         bool describes,
         MemoryReservation memory,
@@ -639,35 +691,13 @@ internal sealed class Transaction(
             return Lose(refusal);
         }
 
-        Interlocked.Exchange(ref _reading, new(snapshot!, lease!));
-        if (!IsOver && Authorize() is null)
+        if (!Relocate(new OnSnapshot(snapshot!, lease!)) || Authorize() is not null)
         {
-            Bind();
-            return null;
+            return Loss ?? Lost();
         }
 
-        // The transaction ended in the meantime.
-        EndSnapshot();
-        return Loss ?? Lost();
-    }
-
-    private void EndSnapshot() => Interlocked.Exchange(ref _reading, null)?.Dispose();
-
-    private void BeginTurn(TransactionStart start, TurnGrant grant)
-    {
-        lock (_lock)
-        {
-            _turn = IsOver ? null : borrowed.Begin(start, grant);
-        }
-    }
-
-    /// <param name="failure">The leader's error for the request or commit that has returned the turn, or null.</param>
-    private void EndTurn(Failure? failure)
-    {
-        if (Interlocked.Exchange(ref _turn, null) is { } turn)
-        {
-            borrowed.End(turn, failure);
-        }
+        Bind();
+        return null;
     }
 
     private Task<StepOutcome> UpgradeAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)
@@ -683,8 +713,8 @@ internal sealed class Transaction(
         }
 
         Bind();
-        _basis = _reads.Count > 0 ? _reading?.Snapshot.Index : null;
-        EndSnapshot();
+        _basis = _reads.Count > 0 ? (_place as OnSnapshot)?.Snapshot.Index : null;
+        Relocate(new Nowhere());
         return SendAsync(statement, deadline, cancellationToken);
     }
 
@@ -699,66 +729,36 @@ internal sealed class Transaction(
         {
             while (true)
             {
-                TransactionStart? start = null;
-                if (_leader is null)
+                if (_place is not OnLeader && await ChooseLeaderAsync(deadline, cancellationToken) is { } refusal)
                 {
-                    if (options.Role < TokenRole.Write)
-                    {
-                        return Over(TokenRoles.Refusal("Writing", TokenRole.Write, options.Role));
-                    }
-
-                    if (await leaderCalls.LeaderAsync(deadline, cancellationToken) is not { } leader)
-                    {
-                        return Over(NoLeader());
-                    }
-
-                    _leader = leader;
-                    Interlocked.MemoryBarrier();
-                    if (IsOver)
-                    {
-                        // The transaction ended before Move could see the leader.
-                        return new(null, Loss ?? Lost(), IsOver: true);
-                    }
-
-                    start = new(options.Database, options.Caller, options.Rules, _basis)
-                    {
-                        AsOf = _asOf,
-                        DurationMs = (int)(options.Duration?.TotalMilliseconds ?? 0),
-                        Reads = _reads,
-                        ReadsMs = (int)Math.Min(_readTime.TotalMilliseconds, int.MaxValue),
-                    };
-                }
-                else if (_number == 0)
-                {
-                    throw new InvalidOperationException("The transaction has a leader and no request.");
+                    return Over(refusal);
                 }
 
-                var request = new TransactionRequest(
-                    _leader.Value.Term,
-                    id,
-                    _number + 1,
-                    (int)deadline.Remaining.TotalMilliseconds,
-                    start,
-                    statement
-                )
+                // Another thread may end the transaction at any time, but that does not take its leader away.
+                var place = (OnLeader)_place;
+                var (leader, term, number) = (place.Leader, place.Term, place.RequestCount + 1);
+                var start = number == 1 ? CreateStart() : null;
+                var request = new TransactionRequest(term, id, number, (int)deadline.Remaining.TotalMilliseconds, start, statement)
                 {
                     Describes = describes,
                     Via = Via,
                 };
-                if (start is not null && borrowed.ShouldBorrow(_leader.Value.Leader, start, statement))
+                switch (place)
                 {
-                    request = request with { Statement = null, Borrows = true };
-                }
-                else if (_turn is { } turn)
-                {
-                    var begun = owner.Time.GetTimestamp();
-                    if (await borrowed.TryRunAsync(turn, request, cancellationToken) is { } outcome)
-                    {
-                        _leaderTime += owner.Time.GetElapsedTime(begun);
-                        return outcome;
-                    }
+                    case WithTurn { Turn: var turn }:
+                        var begun = owner.Time.GetTimestamp();
+                        if (await borrowed.TryRunAsync(turn, request, cancellationToken) is { } outcome)
+                        {
+                            _leaderTime += owner.Time.GetElapsedTime(begun);
+                            return outcome;
+                        }
 
-                    request = request with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds, Borrowed = borrowed.Return(turn) };
+                        var remainingMs = (int)deadline.Remaining.TotalMilliseconds;
+                        request = request with { RemainingMs = remainingMs, Borrowed = borrowed.Return(turn) };
+                        break;
+                    case OnLeader when start is not null && borrowed.ShouldBorrow(leader, start, statement):
+                        request = request with { Statement = null, Borrows = true };
+                        break;
                 }
 
                 if (IsOver)
@@ -768,29 +768,29 @@ internal sealed class Transaction(
                 }
 
                 var started = owner.Time.GetTimestamp();
-                var reply = await leaderCalls.SendAsync(_leader.Value.Leader, request).WaitAsync(cancellationToken);
+                var reply = await leaderCalls.SendAsync(leader, request).WaitAsync(cancellationToken);
                 _leaderTime += request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
-                if (reply is null && _number == 0 && !IsOver && !deadline.HasPassed)
+                if (reply is null && start is not null && !deadline.HasPassed && Relocate(new Nowhere()))
                 {
                     // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader
                     // discards it with its term.
-                    _leader = null;
                     continue;
                 }
 
-                if (_number++ == 0)
+                if (start is not null)
                 {
                     ForgetReads();
                 }
 
-                EndTurn(reply?.Failure);
-                if (reply?.Grant is { } grant)
+                var borrowedTurn = reply?.Grant is { } grant ? borrowed.Begin(start!, grant) : null;
+                Relocate(
+                    borrowedTurn is null ? new OnLeader(leader, term, number) : new WithTurn(leader, term, number, borrowedTurn),
+                    reply?.Failure
+                );
+                if (borrowedTurn is not null && statement is not null)
                 {
-                    BeginTurn(start!, grant);
-                    if (statement is not null)
-                    {
-                        continue;
-                    }
+                    // The request has only asked for the turn, so the statement has not run yet.
+                    continue;
                 }
 
                 return reply switch
@@ -810,6 +810,22 @@ internal sealed class Transaction(
 
         StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
     }
+
+    /// <summary>Waits for a leader, and makes it the transaction's place. Returns the reason for a failure, or null.</summary>
+    private async Task<Failure?> ChooseLeaderAsync(Deadline deadline, CancellationToken cancellationToken) =>
+        options.Role < TokenRole.Write ? TokenRoles.Refusal("Writing", TokenRole.Write, options.Role)
+        : await leaderCalls.LeaderAsync(deadline, cancellationToken) is not var (leader, term) ? NoLeader()
+        : Relocate(new OnLeader(leader, term, RequestCount: 0)) ? null
+        : Lost();
+
+    private TransactionStart CreateStart() =>
+        new(options.Database, options.Caller, options.Rules, _basis)
+        {
+            AsOf = _asOf,
+            DurationMs = (int)(options.Duration?.TotalMilliseconds ?? 0),
+            Reads = _reads,
+            ReadsMs = (int)Math.Min(_readTime.TotalMilliseconds, int.MaxValue),
+        };
 
     private Failure NoLeader() =>
         availability.IsStopping
@@ -839,14 +855,4 @@ internal sealed class Transaction(
 
     /// <summary>Its current or last statement, whether that runs, since when, and its age at that time.</summary>
     private sealed record Progress(string Sql, bool IsRunning, long Since, TimeSpan Age);
-
-    /// <summary>The snapshot that is read until the first write.</summary>
-    private sealed record Reading(ReadSnapshot Snapshot, DatabaseLease Lease) : IDisposable
-    {
-        public void Dispose()
-        {
-            Snapshot.Dispose();
-            Lease.Dispose();
-        }
-    }
 }
