@@ -90,7 +90,7 @@ internal sealed partial class ClusterRestore(
 
     private async Task<string?> RestoreAsync(string folder, CancellationToken cancellationToken)
     {
-        var source = await BackupSource.FindAsync(options.Source, Target, folder, cancellationToken);
+        var source = await BackupSource.FindAsync(options.Source, Target, cancellationToken);
         if (Target.Index is not null && source.Location != options.Source)
         {
             return "The backups may belong to several clusters, so the entry in --at is ambiguous. "

@@ -10,7 +10,7 @@ namespace DistDb.Node.Backups;
 /// </summary>
 /// <param name="MadeAt">The time of the backup, in seconds.</param>
 /// <param name="Index">The last log entry included.</param>
-/// <param name="Cluster">The start of the cluster's id; null in the names of earlier versions.</param>
+/// <param name="Cluster">The start of the cluster's id; null if the name does not contain it.</param>
 internal sealed partial record BackupName(DateTimeOffset MadeAt, long Index, string? Cluster = null)
 {
     /// <summary>The start of all names.</summary>

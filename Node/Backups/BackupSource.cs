@@ -1,9 +1,7 @@
 using DistDb.Node.Archive;
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
-using DistDb.Node.Platform;
 
 namespace DistDb.Node.Backups;
 
@@ -15,15 +13,9 @@ internal sealed record BackupSource(string Location, string? Older = null)
     /// <summary>Finds a backup.</summary>
     /// <param name="from">A file or a folder with scheduled backups, which may be in an object store.</param>
     /// <param name="target">Selects the newest backup in the folder before this point; the oldest if there is none.</param>
-    /// <param name="workFolder">An existing folder for temporary files.</param>
     /// <exception cref="FileNotFoundException">There is no backup.</exception>
     /// <exception cref="IOException">The folder cannot be read.</exception>
-    public static async Task<BackupSource> FindAsync(
-        string from,
-        PointInTimeTarget target,
-        string workFolder,
-        CancellationToken cancellation
-    )
+    public static async Task<BackupSource> FindAsync(string from, PointInTimeTarget target, CancellationToken cancellation)
     {
         if (await ListAsync(from, cancellation) is not { } names)
         {
@@ -41,23 +33,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
             && (target.Index is null || backup.Cluster is null || backup.Cluster == all[^1].Cluster);
 
         var backups = BackupName.Find(all.Where(Fits).Select(b => b.ToString())).DefaultIfEmpty(oldest).ToList();
-        var best = backups[^1];
-
-        // Names of earlier versions lack the cluster. If the index falls, only the content shows whether a stale node or a new cluster
-        // wrote the later file.
-        while (
-            best.Cluster is null
-            && backups.FindLast(b => b.Cluster is null && b.Index > best.Index) is { } rival
-            && await ReadClusterAsync(LocationOf(rival), workFolder, cancellation) is { } cluster
-            && await ReadClusterAsync(LocationOf(best), workFolder, cancellation) == cluster
-        )
-        {
-            best = rival;
-        }
-
-        return new(LocationOf(best), backups.TakeWhile(b => b != best).Select(LocationOf).LastOrDefault());
-
-        string LocationOf(BackupName backup) => LocationIn(from, backup);
+        return new(LocationIn(from, backups[^1]), backups is [.., var older, _] ? LocationIn(from, older) : null);
     }
 
     /// <summary>The backups in a folder, which may be in an object store, oldest first.</summary>
@@ -161,26 +137,6 @@ internal sealed record BackupSource(string Location, string? Older = null)
 
         var keys = await bucket.ListAsync(location.KeyOf(BackupName.Start), cancellation);
         return keys.Select(k => k[location.KeyOf("").Length..]);
-    }
-
-    /// <summary>The cluster of a backup; null if it is damaged, which its restore reports.</summary>
-    private static async Task<Guid?> ReadClusterAsync(string location, string workFolder, CancellationToken cancellation)
-    {
-        var folder = Directory.CreateDirectory(Path.Combine(workFolder, Guid.NewGuid().ToString("n"))).FullName;
-        try
-        {
-            var tar = await new BackupSource(location).FetchAsync(Path.Combine(folder, "tar"), null, cancellation);
-            await BackupReader.ExtractAsync(tar, folder, name => name == DatabaseName.Main.Value, cancellation);
-            return BackupFile.Describe(DatabaseFile.PathIn(folder, DatabaseName.Main.Value))?.ClusterId;
-        }
-        catch (InvalidDataException)
-        {
-            return null;
-        }
-        finally
-        {
-            FileRemoval.DeleteFolder(folder);
-        }
     }
 
     private static ObjectStore OpenBucket(ObjectLocation location) => ObjectStore.Open(new(location.Bucket, ""), TimeProvider.System);

@@ -78,7 +78,7 @@ internal sealed class StoredBackups(
         try
         {
             var source = name is null
-                ? await BackupSource.FindAsync(schedule.Target, target ?? PointInTimeTarget.Last, folder, cancellation)
+                ? await BackupSource.FindAsync(schedule.Target, target ?? PointInTimeTarget.Last, cancellation)
                 : new(BackupSource.LocationIn(schedule.Target, name));
             var extracted = await source.ExtractAsync(folder, database, withTokens, schedule.Keys, cancellation);
             warnings.AddRange(target is null ? extracted.ReportUnchanged().Warnings : []);

@@ -147,7 +147,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         try
         {
             var point = replay?.Target ?? PointInTimeTarget.Last;
-            backup = await BackupSource.FindAsync(from, point, _folder.FullName, cancellation);
+            backup = await BackupSource.FindAsync(from, point, cancellation);
             if (backup.Location != from)
             {
                 await console.Error.WriteLineAsync($"Restoring {backup.Location}.");

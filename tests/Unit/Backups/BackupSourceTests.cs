@@ -23,9 +23,7 @@ public sealed class BackupSourceTests : IDisposable
             File.WriteAllText(Path.Combine(_backups.FullName, $"distdb-20260131T{hour}0000Z-{hour}.tar"), "");
         }
 
-        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), _backups.FullName, default))
-            .Location.Should()
-            .EndWith($"-{index}.tar");
+        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), default)).Location.Should().EndWith($"-{index}.tar");
     }
 
     [Theory]
@@ -47,23 +45,9 @@ public sealed class BackupSourceTests : IDisposable
             File.WriteAllText(PathOf(name), "");
         }
 
-        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), _backups.FullName, default))
+        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), default))
             .Should()
             .Be(new BackupSource(PathOf(best), older is null ? null : PathOf(older)));
-    }
-
-    [Theory]
-    [InlineData(true, "100000Z-50")]
-    [InlineData(false, "110000Z-2")]
-    public async Task Backups_with_old_names_are_ranked_by_their_content(bool isSameCluster, string best)
-    {
-        var cluster = Guid.NewGuid();
-        await WriteAsync("100000Z-50", 50, cluster);
-        await WriteAsync("110000Z-2", 2, isSameCluster ? cluster : Guid.NewGuid());
-
-        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Last, _backups.FullName, default))
-            .Location.Should()
-            .Be(PathOf(best));
     }
 
     [Fact]

@@ -38,7 +38,7 @@ internal sealed class TenantOperator(ProcessCluster cluster, Tenant hostile, Act
             async () => await BackupSource.ListBackupsAsync(backups, default) is [.., var last] && last.Index >= index,
             _taskMax
         );
-        var newest = await BackupSource.FindAsync(backups, default, cluster.Folder, default);
+        var newest = await BackupSource.FindAsync(backups, default, default);
         if (BackupList.Read(newest.Location)!.DescribeGaps() is { } gaps)
         {
             find(gaps);
