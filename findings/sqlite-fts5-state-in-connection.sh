@@ -5,6 +5,8 @@
 #    which SQLite before 3.42 cannot read. Expected: version 4.
 # 2. 'rebuild' on a new connection sets the counter of configuration changes back to 0. Another connection then misses the next change, and
 #    keeps its old ranking function. Expected: the ranks of both connections are equal.
+# 3. With contentless_delete=1, a connection still counts rows without any token as pending after their commit. It adds them to the row
+#    count of its next segment, which decides when deleted rows are merged away. Expected: 1 row, as on a connection that was opened again.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -29,8 +31,18 @@ const writer = new Database('second.db');
 writer.exec("INSERT INTO notes(notes) VALUES ('rebuild')");
 set(writer, 'rank', 'bm25(9.0)');
 const ranks = rank(reader) === rank(writer) ? 'equal' : 'differ';
-console.log(`${first.get('SELECT sqlite_version() AS v').v}: version ${version}, ranks ${ranks}`);
+
+function countRows(file, reopens) {
+  const db = new Database(file);
+  db.exec("CREATE VIRTUAL TABLE notes USING fts5(text, content='', contentless_delete=1); INSERT INTO notes VALUES (''), (NULL), ('?')");
+  const next = reopens ? new Database(file) : db;
+  next.exec("INSERT INTO notes VALUES ('milk')");
+  // The structure record ends with the row count of its only segment.
+  return next.get('SELECT block FROM notes_data WHERE id = 10').block.at(-1);
+}
+const counts = `${countRows('third.db', false)} rows or ${countRows('fourth.db', true)}`;
+console.log(`${first.get('SELECT sqlite_version() AS v').v}: version ${version}, ranks ${ranks}, ${counts}`);
 JS
 )
 echo "$observed"
-[ "$observed" = "3.53.4: version 5, ranks differ" ] || { echo "The behavior has changed." >&2; exit 1; }
+[ "$observed" = "3.53.4: version 5, ranks differ, 4 rows or 1" ] || { echo "The behavior has changed." >&2; exit 1; }

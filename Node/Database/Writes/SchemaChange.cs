@@ -1,4 +1,3 @@
-using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
