@@ -23,6 +23,12 @@ internal static class ProtocolVersion
 
     /// <summary>The version of this node.</summary>
     public const int Current = Release06;
+
+    /// <summary>
+    /// Gate: FTS5 tables with <c>contentless_delete</c> are opened again after each commit that has written to them. Before, what they
+    /// stored depended on when a node had last opened its file.
+    /// </summary>
+    public const int ReopenedContentlessTables = Release06;
 }
 
 /// <summary>

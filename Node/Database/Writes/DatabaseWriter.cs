@@ -299,7 +299,7 @@ internal sealed class DatabaseWriter : IDisposable
     public Failure? Confirm(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
         RequireEntry();
-
+        transaction.Protocol = _entry.Protocol;
         if (transaction.HasUnchecked)
         {
             // It has had the turn, so it is the entry's first write.

@@ -19,6 +19,9 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>The write's position in its entry, which gives it other random numbers than the rest of the entry.</summary>
     public int Ordinal { get; private init; }
 
+    /// <summary>The <see cref="ProtocolVersion"/> whose rules apply. Gates in the writer ask for this, never for the cluster's state.</summary>
+    public int Protocol { get; private init; }
+
     /// <summary>Whether the statements form a transaction, in which reads and changes of settings are allowed.</summary>
     public bool IsTransaction { get; private init; }
 
@@ -60,13 +63,14 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
         rights = rights with { FindsKeys = transaction.HidesRowids && statement.Counters is not null };
         return OfTransaction(
             new(ExecutionMode.Step, rights, limit) { CollectsRows = true, ResultBytesMax = rights.ResultBytesMax },
-            transaction.Context
+            transaction.Context,
+            transaction.Protocol
         );
     }
 
     /// <summary>The scope in which the effects of an open transaction are restored, on the content on which it has run before.</summary>
     public static ExecutionScope OfRepetition(TransactionJournal transaction, CancellationToken stop) =>
-        OfTransaction(Unlimited(stop), transaction.Context);
+        OfTransaction(Unlimited(stop), transaction.Context, transaction.Protocol);
 
     private static ExecutionScope Unlimited(CancellationToken stop) =>
         new(ExecutionMode.Replay, new(MayChangeSchema: true) { Interruption = stop }, Timeout.InfiniteTimeSpan);
@@ -74,23 +78,25 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>The clients of interactive transactions and offline writes have seen results already, so these keep their time.</summary>
     private static ExecutionScope OfWrite(ExecutionScope scope, EntryContext entry, WriteCommand write, int ordinal, bool needsRows) =>
         write.Interactive is { } transaction
-            ? OfTransaction(scope, transaction)
+            ? OfTransaction(scope, transaction, entry.Protocol)
             : scope with
             {
                 TimeMs = write.Offline?.TimeMs ?? entry.TimeMs,
                 Seed = write.Offline?.Seed ?? entry.Seed,
                 Ordinal = write.Offline is null ? ordinal : 0,
+                Protocol = entry.Protocol,
                 IsTransaction = write.IsTransaction,
 
                 // The result that is stored for an idempotency key includes the rows.
                 CollectsRows = needsRows || write.IdempotencyKey is not null,
             };
 
-    private static ExecutionScope OfTransaction(ExecutionScope scope, TransactionContext transaction) =>
+    private static ExecutionScope OfTransaction(ExecutionScope scope, TransactionContext transaction, int protocol) =>
         scope with
         {
             TimeMs = transaction.TimeMs,
             Seed = transaction.Seed,
+            Protocol = protocol,
             IsTransaction = true,
             IsInteractive = true,
         };

@@ -125,6 +125,11 @@ internal sealed class StatementExecutor(
             throw new InvalidOperationException("An execution scope is already open.");
         }
 
+        if (scope.Protocol >= ProtocolVersion.ReopenedContentlessTables)
+        {
+            schema.ReopenContentlessTables();
+        }
+
         Apply(scope);
         connection.SetTimeAndSeed(scope.TimeMs, scope.Seed, scope.Ordinal);
         return new(this);
@@ -335,7 +340,7 @@ internal sealed class StatementExecutor(
         var written = virtualTables.WrittenBy(prepared);
         foreach (var name in written)
         {
-            schema.OnWritingVirtualTable();
+            schema.OnWritingVirtualTable(name);
             if (virtualTables.BeginWrite(name) is { } unusable)
             {
                 return unusable;

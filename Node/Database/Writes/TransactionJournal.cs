@@ -86,8 +86,18 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <summary>The combined effect of its statements on the content of <see cref="Version"/>.</summary>
     public WriteEffect Effect { get; private set; }
 
-    /// <summary>The last content on which its results were those that the client saw; 0 for none.</summary>
+    /// <summary>The last content on which its results were those that the client saw; 0 before the first, -1 if that is void.</summary>
     public long Version { get; set; }
+
+    /// <summary>
+    /// The <see cref="ProtocolVersion"/> for its next statements: the cluster's, and at the commit the entry's. If an upgrade changes it,
+    /// the earlier results are compared again, as they are after a write by another client.
+    /// </summary>
+    public int Protocol
+    {
+        get;
+        set => (Version, field) = (value != field && Version > 0 ? -1 : Version, value);
+    } = ProtocolVersion.Current;
 
     /// <summary>The SQL whose result has changed, or null.</summary>
     public string? ConflictingSql { get; private set; }

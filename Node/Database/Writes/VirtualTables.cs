@@ -19,6 +19,7 @@ internal sealed class VirtualTables
 
     private readonly Connection _connection;
     private readonly Dictionary<string, string> _modules = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _contentless = new(StringComparer.Ordinal);
     private readonly HashSet<string> _prepared = new(StringComparer.Ordinal);
 
     /// <exception cref="StorageFailedException">The schema cannot be read.</exception>
@@ -30,11 +31,21 @@ internal sealed class VirtualTables
         using var find = connection.CreateInternal("SELECT name, sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0");
         while (find.Step())
         {
-            _modules[find.Text(0)] = VirtualTableDefinition.Parse(find.Text(1)).Module;
+            var (name, sql) = (find.Text(0), find.Text(1));
+            _modules[name] = VirtualTableDefinition.Parse(sql).Module;
+
+            // FTS5 accepts any prefix of an option's name. A wrong match only costs time.
+            if (_modules[name] == "fts5" && sql.Contains("contentl", StringComparison.OrdinalIgnoreCase))
+            {
+                _contentless.Add(name);
+            }
         }
     }
 
     public bool IsEmpty => _modules.Count == 0;
+
+    /// <summary>Whether a virtual table may have the option <c>contentless_delete</c> of FTS5.</summary>
+    public bool HasContentlessDelete(string table) => _contentless.Contains(table);
 
     /// <summary>The virtual tables whose rows a statement may change, except one that it drops.</summary>
     public string[] WrittenBy(PreparedStatement statement) =>

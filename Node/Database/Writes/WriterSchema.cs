@@ -18,6 +18,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
 
     private VirtualTables? _virtualTables;
     private bool _isAnalyzedByWrite;
+    private bool _hasWrittenContentless;
 
     /// <inheritdoc cref="DatabaseWriter.Fault"/>
     public string? Fault { get; private set; }
@@ -84,7 +85,24 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>Notes that a statement is about to write to a virtual table.</summary>
-    public void OnWritingVirtualTable() => HasWrittenVirtualTables = true;
+    public void OnWritingVirtualTable(string name)
+    {
+        HasWrittenVirtualTables = true;
+        _hasWrittenContentless |= VirtualTables.HasContentlessDelete(name);
+    }
+
+    /// <summary>
+    /// Closes the virtual tables if an earlier commit has written to one with <c>contentless_delete</c>. Such a table still counts rows
+    /// without a token as pending, and adds them to its next segment (findings/sqlite-fts5-state-in-connection.sh). A replica that was
+    /// restarted in between would store another number. Within one SQLite transaction, all replicas count the same rows.
+    /// </summary>
+    public void ReopenContentlessTables()
+    {
+        if (_hasWrittenContentless && !HasWrittenVirtualTables)
+        {
+            Forget();
+        }
+    }
 
     /// <summary>Checks the schema after each schema statement.</summary>
     /// <returns>Why the statement is rejected, or null.</returns>
@@ -187,7 +205,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     {
         ClearCaches();
         connection.ForgetSchema();
-        IsTainted = false;
+        IsTainted = _hasWrittenContentless = false;
         if (HasWrittenVirtualTables && !connection.InTransaction)
         {
             // The tables are closed now. After an error, an extension may have left a statement running, which prevents savepoints.

@@ -67,6 +67,21 @@ public sealed class VirtualTableStateTests : IDisposable
         AssertEqual();
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Rows_without_tokens_are_not_counted_in_the_next_entry(bool abandonsTransaction)
+    {
+        Append(Write("INSERT INTO c5 VALUES (''), (NULL), ('?')"));
+        if (abandonsTransaction)
+        {
+            Abandon("INSERT INTO f5 VALUES ('tea')");
+        }
+
+        Append(Write("INSERT INTO c5 VALUES ('')"), Write("INSERT INTO c5 VALUES ('milk')"));
+        AssertEqual();
+    }
+
     [Fact]
     public void Setting_of_a_failed_write_is_not_used()
     {
