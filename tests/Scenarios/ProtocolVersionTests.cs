@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Recovery;
@@ -5,6 +6,7 @@ using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Storage;
 using DistDb.Node.Transport;
+using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
@@ -46,6 +48,35 @@ public sealed class ProtocolVersionTests
         await cluster.CheckAsync();
         SentBatches(cluster)[^1].Protocol.Should().Be(ProtocolVersion.Current);
         cluster.Messages.Should().ContainMatch("The upgrade is complete*");
+    }
+
+    /// <summary>The rule that shows the version is <see cref="ProtocolVersion.ReopenedContentlessTables"/>.</summary>
+    [Scenario]
+    public async Task Interactive_transaction_follows_the_protocol_of_the_cluster_without_another_write()
+    {
+        _postponing.Add(2);
+        await using var cluster = await ScenarioCluster.StartAsync(OptionsOf);
+        await WriteAsync("CREATE VIRTUAL TABLE f USING fts5(a, content='', contentless_delete=1)");
+        await WriteAsync("INSERT INTO f VALUES ('')");
+        (await CountRowsOfNewSegmentAsync()).Should().Be("02");
+
+        await WriteAsync("INSERT INTO f VALUES ('')");
+        _postponing.Clear();
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        await UntilCurrentAsync(cluster);
+
+        (await CountRowsOfNewSegmentAsync()).Should().Be("01");
+
+        async Task WriteAsync(string sql) => Done(await cluster[0].WriteAsync("main", [ScenarioCluster.Sql(sql)], false, null, default));
+
+        async Task<string> CountRowsOfNewSegmentAsync()
+        {
+            using var transaction = cluster[0].Transactions.Open(new() { Mode = TransactionMode.Immediate, Client = "127.0.0.1" }, out _)!;
+            await transaction.RunAsync(ScenarioCluster.Sql("INSERT INTO f VALUES ('milk')"), TimeSpan.FromMinutes(1), default);
+            var read = ScenarioCluster.Sql("SELECT hex(substr(block, -1)) FROM f_data WHERE id = 10");
+            return (await transaction.RunAsync(read, TimeSpan.FromMinutes(1), default)).Result!.Rows!.Rows[0][0].Text;
+        }
     }
 
     [Scenario]

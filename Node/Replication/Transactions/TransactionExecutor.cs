@@ -67,6 +67,7 @@ internal sealed class TransactionExecutor(
             return new(null, null);
         }
 
+        content.Protocol = applied.Rules.Protocol;
         content.Master = request.Via == applied.Rules.Master ? request.Via.Value.Value : content.Master;
         using var rows = limits.Memory.Open(start.Caller.Share);
         var rights = new WriteRights(
