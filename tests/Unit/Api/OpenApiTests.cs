@@ -14,7 +14,7 @@ using DistDb.Node.Replication;
 using DistDb.Tests.Support;
 using Microsoft.AspNetCore.Routing;
 
-namespace DistDb.Tests.Integration.Api;
+namespace DistDb.Tests.Unit.Api;
 
 /// <summary>The OpenAPI document matches the code. New routes, fields, commands and error codes must be added to it.</summary>
 public sealed partial class OpenApiTests
