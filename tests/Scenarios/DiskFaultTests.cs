@@ -196,7 +196,10 @@ public sealed class DiskFaultTests
     public async Task Read_errors_while_applying_an_entry_stop_the_node(int victim)
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _options);
-        await InsertAsync(cluster, 1, "before", 300);
+
+        // The rows must fill several pages. Concurrent writes share log entries, so they take much less processor time.
+        var inserted = await Task.WhenAll(Enumerable.Range(0, 300).Select(i => cluster.InsertAsync(1, $"before{i}")));
+        inserted.Should().AllBeOfType<WriteResult.Done>();
         await cluster.SettleAsync();
         await cluster.CrashAsync(victim);
         if (victim == 0)

@@ -8,8 +8,8 @@ namespace DistDb.Tests.Support;
 
 /// <summary>
 /// A VFS that can simulate disk faults. It replaces SQLite's default VFS in the test process before any file is opened, so that it applies
-/// to the Raft log and the databases, whose own VFS is a copy of the default one. It forwards all calls unless a <see cref="DiskFault"/> is
-/// active for the file.
+/// to the Raft log and the databases, whose own VFS is a copy of the default one. It forwards all calls except syncs, unless a
+/// <see cref="DiskFault"/> is active for the file.
 /// </summary>
 internal static unsafe class FaultVfs
 {
@@ -93,14 +93,11 @@ internal static unsafe class FaultVfs
     [UnmanagedCallersOnly]
     private static int Sync(FileHeader* file, int flags)
     {
+        // The system call is left out. It takes milliseconds, and only a real power failure could show its effect; tests simulate those.
         var code = Fault(file, FaultyCall.Sync);
-        if (code == 0)
+        if (code == 0 && DiskFault.AnyArmed)
         {
-            code = Real(file)->Methods->Sync(Real(file), flags);
-            if (code == 0 && DiskFault.AnyArmed)
-            {
-                DiskFault.Synced(Sqlite3.Text(file->Name));
-            }
+            DiskFault.Synced(Sqlite3.Text(file->Name));
         }
 
         return code;
