@@ -37,8 +37,8 @@ jobs:
           node-version: 22
 
       # The other tests need Linux: its signals, /proc, and Debian's packages.
-      - name: Run the README's test command, with random search
-        run: dotnet test -p:RandomSearch=true
+      - name: Run the README's test command, with the extended tests
+        run: dotnet test -p:ExtendedTests=true
 
       - name: Write to a cluster of three nodes
         if: ${{ !cancelled() }}

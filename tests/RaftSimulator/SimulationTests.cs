@@ -12,7 +12,7 @@ public sealed class SimulationTests
 
     [Theory]
     [MemberData(nameof(FirstSeeds))]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Raft_invariants_hold_in_random_simulations(int from)
     {
         var sum = RunAll(from, SeedsPerTest);
@@ -30,7 +30,7 @@ public sealed class SimulationTests
     }
 
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void The_membership_rules_keep_the_cluster_safe_and_available()
     {
         var sum = RunAll(Simulation.MembershipPolicyFrom, SeedsPerTest);
@@ -40,12 +40,12 @@ public sealed class SimulationTests
     }
 
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Followers_with_full_logs_confirm_nothing_and_catch_up_later() =>
         RunAll(Simulation.FullLogsFrom, SeedsPerTest / 2).CommittedCount.Should().BeGreaterThan(20 * SeedsPerTest);
 
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Log_files_survive_the_crashes_of_simulations()
     {
         var count = TestSize.Of(small: 6, large: 30);
@@ -61,7 +61,7 @@ public sealed class SimulationTests
     public void Torn_writes_do_not_complete_each_other() => Simulation.Run(1_000_495).CrashCount.Should().BeGreaterThan(2);
 
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Raft_invariants_hold_with_lasting_learners_and_noticed_disconnects()
     {
         var count = TestSize.Of(small: 12, large: 100);
@@ -75,7 +75,7 @@ public sealed class SimulationTests
     /// </summary>
     [Theory]
     [MemberData(nameof(FirstSeeds))]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void A_majority_keeps_working_if_a_disk_is_restored_to_an_earlier_state(int from)
     {
         var sum = RunAll(from, SeedsPerTest, Sabotage.DiskReverts);
@@ -86,7 +86,7 @@ public sealed class SimulationTests
 
     /// <summary>No message from a peer may violate an invariant.</summary>
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Altered_messages_do_not_violate_invariants() =>
         Enumerable
             .Range(0, SeedsPerTest)

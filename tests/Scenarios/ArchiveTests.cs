@@ -16,6 +16,7 @@ public sealed class ArchiveTests : IDisposable
     public void Dispose() => _place.Delete(recursive: true);
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_log_is_archived_before_compaction_and_can_restore_a_database()
     {
         File.WriteAllText(Folder, "a file in the folder's place");

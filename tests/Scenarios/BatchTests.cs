@@ -136,6 +136,7 @@ public sealed class BatchTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_timeout_within_a_batch_does_not_affect_other_writes()
     {
         await using var cluster = await ScenarioCluster.StartAsync(node =>
@@ -160,6 +161,7 @@ public sealed class BatchTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Idempotency_keys_of_rolled_back_writes_are_discarded()
     {
         await using var cluster = await ScenarioCluster.StartAsync(node =>

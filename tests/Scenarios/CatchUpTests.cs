@@ -32,6 +32,7 @@ public sealed class CatchUpTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("a")]
     [InlineData("b")]
     public async Task A_leader_that_lacks_a_database_lets_a_follower_catch_up_with_the_others(string lost)
@@ -52,6 +53,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_leader_that_lacks_a_new_database_does_not_take_an_earlier_one_of_that_name_for_it()
     {
         await using var cluster = await StartAsync();
@@ -73,6 +75,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_file_that_the_leader_cannot_open_does_not_prevent_a_snapshot_of_the_others()
     {
         await using var cluster = await StartAsync();
@@ -135,6 +138,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_log_is_kept_while_a_node_that_no_longer_leads_sends_a_copy()
     {
         await using var cluster = await StartAsync(size: 5);
@@ -161,6 +165,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Nodes_are_not_ready_while_the_majority_waits_for_a_snapshot()
     {
         await using var cluster = await StartAsync();
@@ -188,6 +193,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_follower_acknowledges_entries_and_serves_its_current_databases_while_it_copies_the_others()
     {
         await using var cluster = await StartAsync();
@@ -240,6 +246,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task An_old_report_does_not_make_a_follower_delete_the_entries_that_its_sender_needs()
     {
         await using var cluster = await StartAsync();
@@ -261,6 +268,7 @@ public sealed class CatchUpTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(1, false)]
     [InlineData(3, false)]
     [InlineData(4, false)]
@@ -297,6 +305,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_node_that_cannot_store_a_copy_says_so_and_does_not_hold_the_files_of_its_senders()
     {
         await using var cluster = await StartAsync();
@@ -319,6 +328,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_slow_copy_is_made_once_although_the_log_moves_on_and_the_leader_changes()
     {
         await using var cluster = await StartAsync();
@@ -367,6 +377,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_new_node_installs_current_copies_without_a_write_ahead_log()
     {
         await using var cluster = await StartAsync();
@@ -387,6 +398,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_long_write_delays_only_the_copy_of_its_database()
     {
         await using var cluster = await StartAsync();
@@ -414,6 +426,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_log_is_kept_for_a_follower_that_makes_progress()
     {
         await using var cluster = await StartAsync();
@@ -432,6 +445,7 @@ public sealed class CatchUpTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_restore_keeps_the_keys_of_a_database_that_only_the_master_lacks(bool hasReports)
@@ -459,6 +473,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_former_read_replica_gets_no_vote_while_the_voters_need_entries_that_it_has_deleted()
     {
         await using var cluster = await StartAsync();
@@ -485,6 +500,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_read_replica_keeps_its_old_database_until_the_copy_has_arrived()
     {
         await using var cluster = await StartAsync();
@@ -510,6 +526,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_new_node_votes_only_when_it_has_all_databases()
     {
         await using var cluster = await StartAsync();
@@ -538,6 +555,7 @@ public sealed class CatchUpTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(0)]
     [InlineData(1)]
     public async Task One_of_two_voters_can_be_rebuilt(int rebuilt)
@@ -621,6 +639,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_time_of_a_database_does_not_go_back_on_a_leader_that_has_copied_it()
     {
         // A comparison of the copy would be an entry, and bring the time with it.

@@ -25,6 +25,7 @@ public sealed class ChangeFeedTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Change_feeds_continue_at_any_node_after_failovers()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
@@ -52,6 +53,7 @@ public sealed class ChangeFeedTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Change_feeds_are_complete_after_a_snapshot_or_lost_disk_writes()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);

@@ -28,6 +28,7 @@ public sealed class ClusterPhaseTests : IDisposable
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Partial_restore_is_hidden_after_a_crash_and_a_complete_one_cannot_be_repeated()
     {
         await using var cluster = await ScenarioCluster.FormAsync(_ => ScenarioCluster.Options with { StartsFromBackup = true });
@@ -61,6 +62,7 @@ public sealed class ClusterPhaseTests : IDisposable
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Tokens_of_a_backup_come_with_its_last_step_and_replace_none_of_the_new_cluster()
     {
         await using var cluster = await ScenarioCluster.FormAsync(_ => ScenarioCluster.Options with { StartsFromBackup = true });

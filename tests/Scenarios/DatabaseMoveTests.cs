@@ -19,6 +19,7 @@ public sealed class DatabaseMoveTests
     private static readonly Caller _client = new("127.0.0.1", null);
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task At_most_one_cluster_serves_the_database_after_each_step()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -113,6 +114,7 @@ public sealed class DatabaseMoveTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(1, false)]
     [InlineData(2, false)]
     [InlineData(3, true)]
@@ -159,6 +161,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Copy_has_a_write_that_is_committed_after_the_fence()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -185,6 +188,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Writes_that_are_repeated_at_the_target_have_their_first_results_and_an_index_of_its_log()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -244,6 +248,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Name_cannot_be_dropped_restored_or_created_until_the_move_is_forgotten()
     {
         await using var source = await TenantCluster.StartAsync(size: 1);
@@ -285,6 +290,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Own_tokens_and_saved_queries_move_and_a_revocation_during_the_copy_prevents_the_commit()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -362,6 +368,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Fence_waits_for_the_transaction_with_the_write_lock_and_ends_the_others()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -410,6 +417,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task States_survive_crashes_of_all_nodes()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -444,6 +452,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Node_that_has_missed_the_move_learns_the_address_from_a_snapshot()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -460,6 +469,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Database_moves_back_and_a_discarded_return_keeps_the_address()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -482,6 +492,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Waiting_offline_write_becomes_a_conflict_with_the_address()
     {
         await using var source = await TenantCluster.StartAsync();

@@ -82,6 +82,7 @@ public sealed class DatabasesTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Queries_during_create_and_drop_return_rows_or_no_such_database()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -160,6 +160,7 @@ public sealed class DiskFaultTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Writes_to_databases_that_were_closed_since_survive_a_power_failure_on_all_nodes()
     {
         string[] names = ["a", "b", "c", "d", "e", "f"];
@@ -262,6 +263,7 @@ public sealed class DiskFaultTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Writes_that_find_damage_at_the_leader_are_executed_by_the_next_leader()
     {
         await using var cluster = await StartWithUnreadTableAsync();

@@ -279,6 +279,7 @@ public sealed class DivergenceTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Three_of_five_voters_can_overrule_the_others()
     {
         await using var cluster = await StartWithRowsAsync(size: 5);

@@ -11,6 +11,7 @@ public sealed class FollowerApplyTests
     private const string LargeInsert = "INSERT INTO w(token, k) VALUES (?, zeroblob(6000000))";
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task An_entry_is_invisible_until_it_is_committed()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
@@ -27,6 +28,7 @@ public sealed class FollowerApplyTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_slow_commit_does_not_make_the_follower_execute_the_entry_again()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
@@ -46,6 +48,7 @@ public sealed class FollowerApplyTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task An_entry_that_the_next_leader_replaces_has_no_effect()
     {
         await using var cluster = await ScenarioCluster.StartAsync(size: 5);
@@ -64,6 +67,7 @@ public sealed class FollowerApplyTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_follower_with_an_uncommitted_entry_can_become_the_leader()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

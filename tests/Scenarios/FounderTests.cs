@@ -10,6 +10,7 @@ namespace DistDb.Tests.Scenarios;
 public sealed class FounderTests
 {
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_founder_that_has_lost_its_disk_returns_to_its_cluster()
     {
         await using var cluster = await GrowAndLoseFounderAsync();
@@ -48,6 +49,7 @@ public sealed class FounderTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_founder_with_a_new_secret_does_not_wait()
     {
         await using var cluster = await GrowAndLoseFounderAsync();
@@ -59,6 +61,7 @@ public sealed class FounderTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_founder_stops_when_its_older_cluster_finds_it_and_stays_down_until_an_operator_decides(bool restarts)
@@ -84,6 +87,7 @@ public sealed class FounderTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_founder_that_has_stopped_can_be_rebuilt()
     {
         await using var cluster = await SplitAsync();
@@ -99,6 +103,7 @@ public sealed class FounderTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_recovered_founder_ignores_the_older_cluster()
     {
         await using var cluster = await SplitAsync();

@@ -9,6 +9,7 @@ namespace DistDb.Tests.Scenarios;
 public sealed class HangingDiskTests
 {
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_leader_whose_write_waits_for_a_dead_disk_is_replaced_within_two_seconds()
     {
         await using var cluster = await StartWithColdTableAsync();
@@ -29,6 +30,7 @@ public sealed class HangingDiskTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_leader_with_a_busy_disk_stays_until_one_read_has_taken_fifteen_seconds()
     {
         await using var cluster = await StartWithColdTableAsync();

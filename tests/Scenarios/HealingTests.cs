@@ -12,6 +12,7 @@ namespace DistDb.Tests.Scenarios;
 public sealed class HealingTests
 {
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("UPDATE t SET n = n", 1)]
     [InlineData("UPDATE t SET n = n", 0)]
     [InlineData(null, 1)]
@@ -120,6 +121,7 @@ public sealed class HealingTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task New_content_does_not_inherit_the_dispute_about_the_old(bool drops)
@@ -142,6 +144,7 @@ public sealed class HealingTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(true, false)]
     [InlineData(true, true)]
     [InlineData(false, false)]
@@ -171,6 +174,7 @@ public sealed class HealingTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_difference_that_survives_a_restore_is_repaired_after_a_late_verdict(bool wasCompared)
@@ -196,6 +200,7 @@ public sealed class HealingTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_crash_while_a_copy_catches_up_loses_none_of_its_entries()
     {
         for (var syncCount = 1; syncCount < 20; syncCount += 2)
@@ -220,7 +225,7 @@ public sealed class HealingTests
     }
 
     [Scenario]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public async Task A_node_catches_up_after_a_power_failure_at_any_sync_of_a_snapshot()
     {
         await using var cluster = await StartAsync();
@@ -257,6 +262,7 @@ public sealed class HealingTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_choice_covers_the_writes_that_the_leader_executes_before_it_learns_of_it()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);
@@ -281,6 +287,7 @@ public sealed class HealingTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_choice_without_a_majority_changes_nothing()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);

@@ -29,6 +29,7 @@ public sealed class ImportTests : IDisposable
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Large_import_truncates_the_log_and_reaches_a_follower_that_crashes_during_it()
     {
         const int RowBytes = 100_000;

@@ -118,6 +118,7 @@ public sealed class InternalErrorTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(1)]
     [InlineData(3)]
     public async Task If_no_node_can_apply_an_entry_all_keep_their_files_until_the_bug_is_fixed(int size)
@@ -133,6 +134,7 @@ public sealed class InternalErrorTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(1, true)]
     [InlineData(1, false)]
     [InlineData(3, true)]
@@ -147,6 +149,7 @@ public sealed class InternalErrorTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(2)]
     [InlineData(3)]
     public async Task A_restore_keeps_the_idempotency_keys_if_only_the_master_has_stopped_the_database(int size)
@@ -169,6 +172,7 @@ public sealed class InternalErrorTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_node_starts_although_it_cannot_open_main()
     {
         await using var cluster = await StartAsync();
@@ -180,6 +184,7 @@ public sealed class InternalErrorTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_bug_in_the_query_history_stops_only_that_until_a_restart()
     {
         await using var cluster = await StartAsync();
@@ -208,6 +213,7 @@ public sealed class InternalErrorTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_bug_while_the_leader_is_overruled_stops_the_database_until_a_restart()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);

@@ -453,6 +453,7 @@ public sealed class IsolationTests : IScenarioSetting
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("CREATE TABLE notes(text)")]
     [InlineData("CREATE VIRTUAL TABLE notes USING fts5(text)")]
     public async Task Many_clients_increment_a_counter_while_others_roll_back(string create)

@@ -79,6 +79,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_follower_that_replays_a_long_write_becomes_the_leader_of_the_other_databases()
     {
         await using var cluster = await StartAsync();
@@ -106,6 +107,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_log_is_truncated_while_databases_come_and_go()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ =>
@@ -132,6 +134,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_log_is_truncated_during_a_long_write_at_the_leader()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options with { Log = new() { TailEntriesMax = 5 } });
@@ -150,6 +153,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_follower_that_crashes_in_a_long_write_applies_only_what_each_file_lacks()
     {
         await using var cluster = await StartAsync();
@@ -173,6 +177,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_long_write_that_others_have_passed_is_stored_with_its_own_index()
     {
         await using var cluster = await StartAsync();
@@ -245,6 +250,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Dropping_a_database_interrupts_its_long_write()
     {
         await using var cluster = await StartAsync();
@@ -305,6 +311,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Tokens_and_other_databases_do_not_wait_behind_a_drop_that_waits_for_a_long_write()
     {
         await using var cluster = await StartAsync();
@@ -356,6 +363,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_transaction_in_main_is_not_executed_again_because_of_other_entries()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options with { Log = new() { CheckpointEntries = 1 } });
@@ -411,6 +419,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_backup_of_another_database_does_not_wait_for_a_long_write()
     {
         await using var cluster = await StartAsync();

@@ -18,6 +18,7 @@ public sealed class LeadershipWindowTests
     private const int Other = 2;
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(Old)]
     [InlineData(Next)]
     [InlineData(Other)]

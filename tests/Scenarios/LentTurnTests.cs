@@ -76,6 +76,7 @@ public sealed class LentTurnTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Turn_is_returned_before_its_check_would_take_long()
     {
         const string Slow = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 20000) SELECT count(*) FROM c";
@@ -170,6 +171,7 @@ public sealed class LentTurnTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(0)]
     [InlineData(1)]
     public async Task Size_limit_is_the_same_on_each_node_and_ignores_reads(int node)

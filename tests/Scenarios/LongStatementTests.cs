@@ -52,6 +52,7 @@ public sealed class LongStatementTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task The_statements_of_a_migration_do_not_count_towards_the_limits_of_its_transaction(bool isOnLeader)

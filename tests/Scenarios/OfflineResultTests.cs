@@ -166,6 +166,7 @@ public sealed class OfflineResultTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Writes_behind_a_conflict_share_a_copy_although_another_client_writes()
     {
         await using var cluster = await StartAsync(more: "CREATE TABLE filler AS SELECT zeroblob(2000000)");

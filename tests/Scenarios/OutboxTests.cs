@@ -177,6 +177,7 @@ public sealed class OutboxTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Tentative_reads_see_each_write_once_while_the_outbox_is_submitted()
     {
         const int Count = 300;

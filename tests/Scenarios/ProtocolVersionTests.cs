@@ -25,6 +25,7 @@ public sealed class ProtocolVersionTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task One_node_postpones_the_change_under_every_leader()
     {
         _postponing.Add(2);
@@ -98,6 +99,7 @@ public sealed class ProtocolVersionTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Snapshots_and_recovery_keep_the_protocol_although_the_node_postpones()
     {
         await using var cluster = await ScenarioCluster.StartAsync(node =>

@@ -163,6 +163,7 @@ public sealed class QueryHistoryTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Queries_and_transactions_do_not_wait_for_a_long_write_beyond_their_time_limit()
     {
         const string Slow =

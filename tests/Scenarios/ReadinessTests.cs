@@ -11,6 +11,7 @@ public sealed class ReadinessTests
     private static readonly TimeSpan _step = TimeSpan.FromMilliseconds(1);
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Disks_can_be_replaced_one_after_the_other_as_soon_as_each_node_is_ready()
     {
         await using var cluster = await StartAsync(Options with { Raft = new() });

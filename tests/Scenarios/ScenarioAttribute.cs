@@ -14,7 +14,10 @@ namespace DistDb.Tests.Scenarios;
 public sealed class ScenarioAttribute([CallerFilePath] string? sourceFilePath = null, [CallerLineNumber] int sourceLineNumber = -1)
     : FactAttribute(sourceFilePath, sourceLineNumber);
 
-/// <summary>As <see cref="ScenarioAttribute"/>, for a test with data. Each row has its own loop.</summary>
+/// <summary>
+/// As <see cref="ScenarioAttribute"/>, for a test with data. Each row has its own loop and cluster, which is expensive. Plain
+/// <c>dotnet test</c> therefore runs only the first row, and the other rows are extended tests (docs/testing.md).
+/// </summary>
 [XunitTestCaseDiscoverer(typeof(ScenarioDiscoverer))]
 public sealed class ScenarioTheoryAttribute([CallerFilePath] string? sourceFilePath = null, [CallerLineNumber] int sourceLineNumber = -1)
     : TheoryAttribute(sourceFilePath, sourceLineNumber);
@@ -37,6 +40,11 @@ public sealed class ScenarioDiscoverer : IXunitTestCaseDiscoverer
     {
         IXunitTestCaseDiscoverer usual = factAttribute is ITheoryAttribute ? new TheoryDiscoverer() : new FactDiscoverer();
         var found = await usual.Discover(discoveryOptions, testMethod, factAttribute);
+        foreach (var variant in found.Skip(1).OfType<XunitTestCase>())
+        {
+            variant.Traits["Suite"] = ["extended"];
+        }
+
         return [.. found.Select(test => test is ExecutionErrorTestCase ? test : new ScenarioTestCase((XunitTestCase)test))];
     }
 }

@@ -21,6 +21,7 @@ public sealed class SlowDiskTests
     private static readonly string _large = new('x', 14 << 20);
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Large_writes_on_the_leader_do_not_cause_an_election()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _options);
@@ -41,6 +42,7 @@ public sealed class SlowDiskTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Large_writes_on_followers_do_not_cause_an_election()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _options);

@@ -42,6 +42,7 @@ public sealed class SnapshotTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_node_that_needs_compacted_entries_catches_up_with_a_snapshot()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
@@ -110,6 +111,7 @@ public sealed class SnapshotTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Snapshot_transfers_tolerate_lost_chunks()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
@@ -127,6 +129,7 @@ public sealed class SnapshotTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_log_size_is_limited_during_slow_snapshot_transfers()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ =>

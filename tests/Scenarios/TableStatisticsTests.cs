@@ -39,6 +39,7 @@ public sealed class TableStatisticsTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Statistics_are_updated_on_all_nodes_when_a_table_has_grown_much()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ =>

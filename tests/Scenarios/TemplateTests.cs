@@ -35,6 +35,7 @@ public sealed class TemplateTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Of_concurrent_copies_with_one_name_one_is_made_and_its_id_can_be_repeated()
     {
         await using var cluster = await StartAsync();
@@ -51,6 +52,7 @@ public sealed class TemplateTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_copy_whose_node_crashes_creates_nothing_and_leaves_nothing()
     {
         await using var cluster = await StartAsync();

@@ -174,6 +174,7 @@ public sealed class TransactionTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Transactions_see_writes_that_were_just_answered()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

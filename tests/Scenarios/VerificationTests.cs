@@ -153,6 +153,7 @@ public sealed class VerificationTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("changed")]
     [InlineData("deleted")]
     [InlineData("changed, and the node crashes during the repair")]
@@ -201,6 +202,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Two_nodes_that_need_copies_get_them_from_a_node_that_cannot_be_compared()
     {
         await using var cluster = await StartWithTenantsAsync(_verified, count: 2);
@@ -219,6 +221,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_quick_check_does_not_clear_a_node_with_a_damaged_index()
     {
         await using var cluster = await StartWithTenantsAsync(_verified, count: 1);
@@ -271,6 +274,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Equal_databases_cost_one_hash_each_and_details_are_only_sent_for_others()
     {
         await using var cluster = await StartWithTenantsAsync(ScenarioCluster.Options, count: 40);
@@ -501,6 +505,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Missing_and_outdated_databases_are_replaced()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);
@@ -543,6 +548,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Overwritten_pages_are_reported_with_the_first_unreadable_row()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _verified);
@@ -772,6 +778,7 @@ public sealed class VerificationTests
 
     /// <summary>The connections of a frozen process stay open.</summary>
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_leader_does_not_wait_for_a_comparison_with_a_node_that_does_not_respond()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);

@@ -26,6 +26,7 @@ public sealed class WaitingWriteTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_long_write_does_not_hold_back_the_earlier_ones_of_its_batch()
     {
         const string Endless = "WITH RECURSIVE c(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM c) INSERT INTO w SELECT 'x', max(n) FROM c";

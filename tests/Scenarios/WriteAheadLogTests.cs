@@ -29,6 +29,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_snapshot_for_a_dead_read_replica_lets_the_log_restart()
     {
         await using var cluster = await StartOnSmallDiskAsync();

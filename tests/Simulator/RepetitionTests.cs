@@ -11,7 +11,7 @@ namespace DistDb.Tests.Simulator;
 public sealed class RepetitionTests
 {
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public async Task A_seed_repeats_its_run_exactly()
     {
         var first = await SimulationTests.RunAsync(new(TestSize.Seed) { IsDetailed = true });

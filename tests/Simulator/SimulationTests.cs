@@ -6,7 +6,7 @@ public sealed class SimulationTests
 {
     /// <summary><c>tests/run.sh simulate</c> runs more.</summary>
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public async Task Random_seeds_pass()
     {
         HashSet<string> seen = [];

@@ -51,6 +51,7 @@ public sealed class BackupSourceTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "extended")]
     public async Task Damage_anywhere_in_a_backup_is_found_or_harmless()
     {
         await WriteAsync("100000Z-50", 50, Guid.NewGuid());

@@ -76,6 +76,7 @@ public sealed class CodecTests
     }
 
     [Fact]
+    [Trait("Suite", "extended")]
     public void Damaged_log_commands_are_rejected()
     {
         var random = new RandomCommands(3);

@@ -30,11 +30,11 @@ public sealed class ConnectionOracleTests : IDisposable
     private RandomSql _sql = null!;
     private int _writeCount;
 
-    /// <summary>Plain <c>dotnet test</c> runs the first three.</summary>
+    /// <summary>Plain <c>dotnet test</c> runs only the first.</summary>
     public static IEnumerable<TheoryDataRow<int>> Seeds =>
         TestSize
             .Seeds(small: 12, large: 300)
-            .Select((seed, i) => i < 3 ? new TheoryDataRow<int>(seed) : new(seed) { Traits = { ["Suite"] = ["search"] } });
+            .Select((seed, i) => i == 0 ? new TheoryDataRow<int>(seed) : new(seed) { Traits = { ["Suite"] = ["extended"] } });
 
     public void Dispose()
     {

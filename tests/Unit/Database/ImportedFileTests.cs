@@ -203,7 +203,7 @@ public sealed class ImportedFileTests : IDisposable
     }
 
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Damaged_database_files_are_rejected()
     {
         Make(

@@ -54,7 +54,7 @@ public sealed class MathFunctionTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Calls))]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Results_are_correctly_rounded(string call)
     {
         var (max, exact) = _calls[call];

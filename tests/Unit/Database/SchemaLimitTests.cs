@@ -42,6 +42,7 @@ public sealed class SchemaLimitTests : IDisposable
     }
 
     [Theory]
+    [Trait("Suite", "extended")]
     [MemberData(nameof(WideTables))]
     public void Tables_can_have_the_maximum_number_of_columns(string what, string create)
     {

@@ -35,7 +35,7 @@ public sealed class SharedCommitTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void All_tables_are_the_same_as_with_a_commit_for_each_entry(int seed)
     {
         string[] statements =

@@ -187,6 +187,7 @@ public sealed class TokenTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "extended")]
     public void At_the_limit_a_new_token_replaces_an_expired_one_and_an_admin_still_gets_one()
     {
         Do(Create("admin", TokenRole.Admin));

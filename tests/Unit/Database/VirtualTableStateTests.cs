@@ -165,6 +165,7 @@ public sealed class VirtualTableStateTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "extended")]
     public void Full_text_index_with_too_many_segments_fails_only_the_statement()
     {
         _leader.Do("INSERT INTO f5(f5, rank) VALUES ('automerge', 0), ('crisismerge', 1999)");
@@ -205,7 +206,7 @@ public sealed class VirtualTableStateTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Seeds))]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Random_writes_and_rollbacks_leave_equal_replicas(int seed)
     {
         var random = new Random(seed);

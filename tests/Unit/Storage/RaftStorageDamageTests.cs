@@ -76,7 +76,7 @@ public sealed class RaftStorageDamageTests : IDisposable
     }
 
     [Fact]
-    [Trait("Suite", "search")]
+    [Trait("Suite", "extended")]
     public void Flipped_bits_never_return_wrong_data()
     {
         var random = new Random(12);

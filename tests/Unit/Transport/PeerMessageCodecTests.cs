@@ -67,6 +67,7 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
+    [Trait("Suite", "extended")]
     public void Damaged_frames_are_rejected_as_invalid_data()
     {
         var random = new RandomCommands(6);

@@ -15,7 +15,7 @@ namespace DistDb.Tests.Unit.Api.Structured;
 /// <summary>
 /// SQL injection: whatever names and values contain, each command is a single statement with exactly the requested effect.
 /// </summary>
-[Trait("Suite", "search")]
+[Trait("Suite", "extended")]
 public sealed class InjectionTests : IDisposable
 {
     private static readonly string[] _pieces =

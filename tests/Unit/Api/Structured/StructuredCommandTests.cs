@@ -71,6 +71,7 @@ public sealed class StructuredCommandTests : IDisposable
             .And.Contain(difference);
 
     [Theory]
+    [Trait("Suite", "extended")]
     [InlineData(StructuredSql.ParametersMax / 3, 1)]
     [InlineData((StructuredSql.ParametersMax / 3) + 1, 2)]
     [InlineData(StructuredSql.ParametersMax, 3)]
