@@ -35,7 +35,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
             var locked = new FileStream(PathOf(LockName), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
 
             // The folder may be on the node's disk.
-            return Task.FromResult<IAsyncDisposable?>(new Turn(locked, DiskAccount.Open(Name, "the backups", NodeRuntime.Machine)));
+            return Task.FromResult<IAsyncDisposable?>(new FolderLock(locked, DiskAccount.Open(Name, "the backups", NodeRuntime.Machine)));
         }
         catch (IOException e) when (e.HResult is WouldBlockOnLinux or WouldBlockOnMacOS or SharingViolationOnWindows)
         {
@@ -107,7 +107,7 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
 
     private string PathOf(string name) => Path.Combine(Name, name);
 
-    private sealed class Turn(FileStream locked, IDisposable disk) : IAsyncDisposable
+    private sealed class FolderLock(FileStream locked, IDisposable disk) : IAsyncDisposable
     {
         public ValueTask DisposeAsync()
         {

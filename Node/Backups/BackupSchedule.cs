@@ -139,7 +139,7 @@ internal sealed partial class BackupSchedule(
         Volatile.Write(ref _newest, backups.Where(b => !b.IsOfOtherCluster(clusterId())).MaxBy(b => b.MadeAt));
         if (NewestAt > _lastFailure?.At && NewestAt <= time.GetUtcNow())
         {
-            // Another node has made a backup since. This one may never get the turn.
+            // Another node has made a backup since. This one may never get the lock.
             _lastFailure = FailureStatus.Resolve(_lastFailure);
         }
 
@@ -192,14 +192,14 @@ internal sealed partial class BackupSchedule(
         var folder = Path.Combine(workFolder, Guid.NewGuid().ToString("n"));
         try
         {
-            var turn = await target.TryEnterAsync(cancellationToken);
-            if (turn is null)
+            var targetLock = await target.TryEnterAsync(cancellationToken);
+            if (targetLock is null)
             {
                 // Another node is creating the backup. If it fails, this node tries again later.
                 return false;
             }
 
-            await using var _ = turn;
+            await using var _ = targetLock;
             if (
                 await FindNewestAsync(cancellationToken) is { } newest
                 && newest <= time.GetUtcNow()

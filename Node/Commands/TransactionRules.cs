@@ -12,10 +12,12 @@ internal readonly record struct TransactionRules
     /// <summary>Whether only the time between its statements counts towards its time limit.</summary>
     public bool MayTakeLong { get; init; }
 
-    /// <summary>Whether it begins without its turn, so that its client expects conflicts.</summary>
+    /// <summary>Whether it begins without the write lock, so that its client expects conflicts.</summary>
     public bool IsConcurrent { get; init; }
 
-    /// <summary>Whether its first write takes the turn although it <see cref="IsConcurrent"/>, so that only its reads conflict.</summary>
+    /// <summary>
+    /// Whether its first write takes the write lock although it <see cref="IsConcurrent"/>, so that only its reads conflict.
+    /// </summary>
     public bool LocksAtFirstWrite { get; init; }
 
     /// <summary>Whether its client does not learn the ids of inserted rows unless it selects them. Then they may change.</summary>

@@ -35,8 +35,8 @@ internal sealed record WriteCommand
     /// </summary>
     public TransactionContext? Interactive { get; init; }
 
-    /// <summary>For a commit that returns a borrowed turn, the statements for the leader to check. The log does not store it.</summary>
-    public BorrowedWork? Borrowed { get; init; }
+    /// <summary>For a commit that returns a delegated lock, the statements for the leader to check. The log does not store it.</summary>
+    public DelegatedWork? Delegated { get; init; }
 
     /// <summary>The context of a write with <c>"offline": true</c>, or of an outbox's fence. Null for any other write.</summary>
     public OfflineContext? Offline { get; init; }

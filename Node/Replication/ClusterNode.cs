@@ -88,7 +88,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             availability,
             statements,
             replica.LeaderCalls,
-            replica.Borrowed,
+            replica.DelegatedLocks,
             runtime
         );
         replica.LeaderCalls.Expired += Transactions.OnExpired;

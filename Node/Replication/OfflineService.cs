@@ -102,8 +102,8 @@ internal sealed class OfflineService
     public Task<WriteResult> QueueAsync(WriteCommand write, TimeSpan timeout) => KeepLocallyAsync(_writes.QueueAsync(write, timeout));
 
     /// <summary>Executes a write on the committed data and the waiting writes. Writes to one database take turns.</summary>
-    /// <param name="keep">Called during the turn if the write has succeeded and is not read-only. Returns the answer for the client. If
-    /// that is not tentative, the write is undone.</param>
+    /// <param name="keep">Called under the lock of the copy if the write has succeeded and is not read-only. Returns the answer for the
+    /// client. If that is not tentative, the write is undone.</param>
     /// <returns>The result of <paramref name="keep"/>, or another answer for the client.</returns>
     public async Task<WriteResult> ExecuteTentativelyAsync(
         WriteCommand write,

@@ -217,7 +217,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
             var executor = new TransactionExecutor(Databases, Applied, Authority, Damage, Disks, options.Transactions);
-            Borrowed = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Verifier, options.Transactions, runtime);
+            DelegatedLocks = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Verifier, options.Transactions, runtime);
             var transactions = new LeaderTransactions(
                 Databases,
                 queue,
@@ -263,7 +263,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Databases,
                 Scheduler,
                 transactions,
-                Borrowed,
+                DelegatedLocks,
                 batches,
                 entries,
                 divergent,
@@ -409,7 +409,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     /// <summary>The requests of this node's interactive transactions to the leader.</summary>
     public LeaderConnection LeaderCalls { get; }
 
-    public BorrowedTurns Borrowed { get; }
+    public DelegatedLocks DelegatedLocks { get; }
 
     public AppliedState Applied { get; }
 

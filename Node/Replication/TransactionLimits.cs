@@ -14,7 +14,7 @@ internal sealed record TransactionLimits
 
     /// <summary>
     /// An interactive transaction that other clients wait for is rolled back at this age, unless it has asked for more. The wait for its
-    /// turn does not count, nor does the time of its statements for the roles <c>schema</c> and <c>admin</c>. Default 30 s.
+    /// write lock does not count, nor does the time of its statements for the roles <c>schema</c> and <c>admin</c>. Default 30 s.
     /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(30);
 

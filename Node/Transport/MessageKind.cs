@@ -45,7 +45,7 @@ internal enum MessageKind : byte
     SnapshotOfferWithEntries = 38,
     MembershipRequest = 40,
     MembershipRefused = 41,
-    BorrowerCommit = 42,
-    BorrowerRequest = 43,
-    TurnGrant = 44,
+    DelegatedCommit = 42,
+    DelegatedRequest = 43,
+    LockGrant = 44,
 }

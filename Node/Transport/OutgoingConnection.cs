@@ -17,7 +17,7 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly Channel<PeerMessage> _queue;
 
     // Held while messages are being sent. Never disposed, because messages may be added at any time.
-    private readonly SemaphoreSlim _turn = new(1);
+    private readonly SemaphoreSlim _sendLock = new(1);
     private WireWriter _frame = new();
     private ExceptionDispatchInfo? _failure;
     private bool _isScheduled;
@@ -75,14 +75,14 @@ internal sealed class OutgoingConnection : IDisposable
     public async Task FinishAsync(CancellationToken cancellationToken)
     {
         await SendQueuedAsync().WaitAsync(cancellationToken);
-        await _turn.WaitAsync(cancellationToken);
+        await _sendLock.WaitAsync(cancellationToken);
         try
         {
             await _connection.ShutdownAsync(cancellationToken);
         }
         finally
         {
-            _turn.Release();
+            _sendLock.Release();
         }
     }
 
@@ -90,7 +90,7 @@ internal sealed class OutgoingConnection : IDisposable
     {
         // Also ends a send that is in progress.
         _connection.Close();
-        _turn.Wait();
+        _sendLock.Wait();
         _connection.Dispose();
     }
 
@@ -103,7 +103,7 @@ internal sealed class OutgoingConnection : IDisposable
     /// <summary>Sends the queued messages. Returns immediately if another thread is sending, because that one sends them too.</summary>
     private async Task SendQueuedAsync()
     {
-        while (_queue.Reader.TryPeek(out _) && _turn.Wait(0))
+        while (_queue.Reader.TryPeek(out _) && _sendLock.Wait(0))
         {
             try
             {
@@ -123,7 +123,7 @@ internal sealed class OutgoingConnection : IDisposable
             }
             finally
             {
-                _turn.Release();
+                _sendLock.Release();
             }
         }
     }

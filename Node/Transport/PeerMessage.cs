@@ -206,7 +206,7 @@ internal sealed record MembershipRefused(long Number, Failure Failure) : PeerMes
 /// <param name="Number">Counts the transaction's requests from 1. The next one is sent only after the last was answered.</param>
 /// <param name="RemainingMs">The remaining time of the client's timeout, in milliseconds.</param>
 /// <param name="Start">The transaction's properties, in its first request; otherwise null.</param>
-/// <param name="Statement">The statement to execute. Null in a first request that only waits for the transaction's turn, and for a
+/// <param name="Statement">The statement to execute. Null in a first request that only waits for the write lock, and for a
 /// rollback.</param>
 internal sealed record TransactionRequest(
     Term Term,
@@ -226,20 +226,22 @@ internal sealed record TransactionRequest(
     /// <summary>The node to which the client has sent the statement; null for the transaction's node.</summary>
     public NodeId? Via { get; init; }
 
-    /// <summary>Whether the node asks the leader to lend it the turn. Only in a first request without a statement.</summary>
-    public bool Borrows { get; init; }
+    /// <summary>Whether the node asks the leader to delegate the write lock to it. Only in a first request without a statement.</summary>
+    public bool RequestsLock { get; init; }
 
-    /// <summary>With a statement, the earlier ones of the turn that it returns. In a keep-alive, only their time. Otherwise null.</summary>
-    public BorrowedWork? Borrowed { get; init; }
+    /// <summary>
+    /// With a statement, the earlier ones, if it returns a delegated lock. In a keep-alive, only their time. Otherwise null.
+    /// </summary>
+    public DelegatedWork? Delegated { get; init; }
 
-    /// <summary>Whether it is about a borrowed turn.</summary>
-    public bool IsOfBorrower => Borrows || Borrowed is not null;
+    /// <summary>Whether it is about a delegated lock.</summary>
+    public bool IsAboutDelegation => RequestsLock || Delegated is not null;
 
     /// <inheritdoc/>
     public override bool IsBulky =>
         (Statement is null ? 0 : WriteSize.Of([Statement]))
             + (Start?.Reads.Sum(read => WriteSize.Of([read.Statement])) ?? 0)
-            + (Borrowed?.Bytes ?? 0)
+            + (Delegated?.Bytes ?? 0)
         > BulkyBytes;
 
     /// <inheritdoc/>
@@ -263,10 +265,11 @@ internal sealed record TransactionStart(string Database, Caller Caller, Transact
     public int ReadsMs { get; init; }
 }
 
-/// <summary>Lends a transaction's turn to its client's node (docs/adr/0053).</summary>
-/// <param name="Position">The last entry that has changed the database. It is committed, and no other follows during the turn.</param>
+/// <summary>Delegates a transaction's write lock to its client's node (docs/adr/0053).</summary>
+/// <param name="Position">The last entry that has changed the database. It is committed, and no other follows while the lock is
+/// held.</param>
 /// <param name="Context">The transaction's time and seed.</param>
-internal sealed record TurnGrant(LogIndex Position, TransactionContext Context);
+internal sealed record LockGrant(LogIndex Position, TransactionContext Context);
 
 /// <summary>The leader's response to a <see cref="TransactionRequest"/>.</summary>
 /// <param name="Number">The number of the request.</param>
@@ -279,8 +282,8 @@ internal sealed record TransactionReply(Term Term, Guid Transaction, int Number,
     /// <summary>The number of the notice that a transaction has expired. Requests are numbered from 1.</summary>
     public const int Unrequested = 0;
 
-    /// <summary>The turn that the request has asked for, or null.</summary>
-    public TurnGrant? Grant { get; init; }
+    /// <summary>The write lock that the request has asked for, or null.</summary>
+    public LockGrant? Grant { get; init; }
 
     /// <inheritdoc/>
     public override bool IsBulky => Result is not null && WriteSize.Of(Result) > BulkyBytes;

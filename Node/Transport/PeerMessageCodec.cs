@@ -54,10 +54,10 @@ namespace DistDb.Node.Transport;
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
 ///                           32 the code is Internal, and was sent as SqlError)
 ///                           [SQLite code] [statement] [result bytes] [counters] [address]
-/// 42 BorrowerCommit         as 20, with work after as-of
-/// 43 BorrowerRequest        as 28 with more flags (16 borrows, 32 work), then [work]
+/// 42 DelegatedCommit         as 20, with work after as-of
+/// 43 DelegatedRequest        as 28 with more flags (16 requests the lock, 32 work), then [work]
 ///    work                   count count x (statement digest) spent-ms master (-1 for none)
-/// 44 TurnGrant              as 29, then position time-ms seed:8 bytes
+/// 44 LockGrant              as 29, then position time-ms seed:8 bytes
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -77,7 +77,7 @@ internal static class PeerMessageCodec
                 WriteRaft(writer, raft);
                 break;
             case ForwardedWrite m:
-                writer.WriteByte((byte)(m.Command.Borrowed is null ? MessageKind.ForwardedWrite : MessageKind.BorrowerCommit));
+                writer.WriteByte((byte)(m.Command.Delegated is null ? MessageKind.ForwardedWrite : MessageKind.DelegatedCommit));
                 writer.WriteSigned(m.Term.Value);
                 writer.WriteSigned(m.OldestPending);
                 writer.WriteSigned(m.RemainingMs);
@@ -85,7 +85,7 @@ internal static class PeerMessageCodec
                 LogCommandCodec.WriteCommand(writer, m.Command);
                 writer.WriteOptionalText(m.Command.TokenId);
                 writer.WriteSigned(m.Command.AsOf ?? -1);
-                WriteWork(writer, m.Command.Borrowed);
+                WriteWork(writer, m.Command.Delegated);
                 WriteTrace(writer, m.Trace);
                 writer.WriteBool(m.IsDetached);
                 writer.WriteSigned(m.Predecessor);
@@ -254,7 +254,7 @@ internal static class PeerMessageCodec
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
-        writer.WriteByte((byte)(message.IsOfBorrower ? MessageKind.BorrowerRequest : MessageKind.TransactionRequest));
+        writer.WriteByte((byte)(message.IsAboutDelegation ? MessageKind.DelegatedRequest : MessageKind.TransactionRequest));
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -265,8 +265,8 @@ internal static class PeerMessageCodec
                 | (message.Statement is null ? 0 : 2)
                 | (message.Describes ? 4 : 0)
                 | (message.IsKeepAlive ? 8 : 0)
-                | (message.Borrows ? 16 : 0)
-                | (message.Borrowed is null ? 0 : 32)
+                | (message.RequestsLock ? 16 : 0)
+                | (message.Delegated is null ? 0 : 32)
             )
         );
         writer.WriteSigned(message.Via?.Value ?? -1);
@@ -292,7 +292,7 @@ internal static class PeerMessageCodec
             LogCommandCodec.WriteStatement(writer, statement);
         }
 
-        WriteWork(writer, message.Borrowed);
+        WriteWork(writer, message.Delegated);
     }
 
     private static void WriteSeenResults(WireWriter writer, IReadOnlyList<SeenResult> results)
@@ -306,7 +306,7 @@ internal static class PeerMessageCodec
         }
     }
 
-    private static void WriteWork(WireWriter writer, BorrowedWork? work)
+    private static void WriteWork(WireWriter writer, DelegatedWork? work)
     {
         if (work is not null)
         {
@@ -316,7 +316,7 @@ internal static class PeerMessageCodec
         }
     }
 
-    private static BorrowedWork ReadWork(ref WireReader reader) =>
+    private static DelegatedWork ReadWork(ref WireReader reader) =>
         new(ReadSeenResults(ref reader), reader.ReadInt32(), reader.ReadSigned() is >= 0 and <= int.MaxValue and var id ? (int)id : null);
 
     private static TransactionRequest ReadTransactionRequest(ref WireReader reader)
@@ -332,8 +332,8 @@ internal static class PeerMessageCodec
         {
             Describes = (has & 4) != 0,
             IsKeepAlive = (has & 8) != 0,
-            Borrows = (has & 16) != 0,
-            Borrowed = (has & 32) != 0 ? ReadWork(ref reader) : null,
+            RequestsLock = (has & 16) != 0,
+            Delegated = (has & 32) != 0 ? ReadWork(ref reader) : null,
             Via = via is >= 0 and <= int.MaxValue ? new((int)via) : null,
         };
     }
@@ -391,7 +391,7 @@ internal static class PeerMessageCodec
 
     private static void WriteTransaction(WireWriter writer, TransactionReply message)
     {
-        writer.WriteByte((byte)(message.Grant is null ? MessageKind.TransactionReply : MessageKind.TurnGrant));
+        writer.WriteByte((byte)(message.Grant is null ? MessageKind.TransactionReply : MessageKind.LockGrant));
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -571,7 +571,7 @@ internal static class PeerMessageCodec
             case <= MessageKind.InstallSnapshot or MessageKind.LeaseRequest or MessageKind.LeaseResponse:
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
-            case MessageKind.ForwardedWrite or MessageKind.BorrowerCommit:
+            case MessageKind.ForwardedWrite or MessageKind.DelegatedCommit:
                 return new ForwardedWrite(
                     new(reader.ReadSigned()),
                     reader.ReadSigned(),
@@ -581,7 +581,7 @@ internal static class PeerMessageCodec
                     {
                         TokenId = reader.ReadOptionalText(),
                         AsOf = ReadOptionalIndex(ref reader),
-                        Borrowed = kind == MessageKind.BorrowerCommit ? ReadWork(ref reader) : null,
+                        Delegated = kind == MessageKind.DelegatedCommit ? ReadWork(ref reader) : null,
                     },
                     ReadTrace(ref reader)
                 )
@@ -634,11 +634,11 @@ internal static class PeerMessageCodec
                     Offset = reader.ReadSigned(),
                     Sha256 = reader.ReadBytes(),
                 };
-            case MessageKind.TransactionRequest or MessageKind.BorrowerRequest:
+            case MessageKind.TransactionRequest or MessageKind.DelegatedRequest:
                 return ReadTransactionRequest(ref reader);
             case MessageKind.TransactionReply:
                 return ReadTransactionReply(ref reader);
-            case MessageKind.TurnGrant:
+            case MessageKind.LockGrant:
                 var reply = ReadTransactionReply(ref reader);
                 return reply with { Grant = new(ReadIndex(ref reader), new(reply.Transaction, reader.ReadSigned(), reader.ReadFixed64())) };
             case MessageKind.ComparisonRequest:

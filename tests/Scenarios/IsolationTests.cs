@@ -403,7 +403,7 @@ public sealed class IsolationTests : IScenarioSetting
     }
 
     [Scenario]
-    public async Task A_transaction_with_many_reads_takes_the_turn_at_its_first_write()
+    public async Task A_transaction_with_many_reads_takes_the_write_lock_at_its_first_write()
     {
         var transaction = Begin(nameof(TransactionMode.Deferred));
         for (var i = 0; i < 110; i++)
@@ -421,7 +421,7 @@ public sealed class IsolationTests : IScenarioSetting
     }
 
     [Scenario]
-    public async Task A_transaction_with_many_statements_takes_the_turn()
+    public async Task A_transaction_with_many_statements_takes_the_write_lock()
     {
         var transaction = Begin(nameof(TransactionMode.Concurrent));
         for (var i = 0; i < 110; i++)

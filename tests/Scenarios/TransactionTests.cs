@@ -74,10 +74,10 @@ public sealed class TransactionTests
         second.IsCompleted.Should().BeFalse();
         write.IsCompleted.Should().BeFalse();
         first.Dispose();
-        using var turn = await second;
-        (await RunAsync(turn, "SELECT count(*) FROM w")).Rows!.Rows[0][0].Integer.Should().Be(0, "the write came after it");
-        await RunAsync(turn, "INSERT INTO w(token) VALUES ('kept')");
-        Done(await turn.CommitAsync(_limit, default));
+        using var holder = await second;
+        (await RunAsync(holder, "SELECT count(*) FROM w")).Rows!.Rows[0][0].Integer.Should().Be(0, "the write came after it");
+        await RunAsync(holder, "INSERT INTO w(token) VALUES ('kept')");
+        Done(await holder.CommitAsync(_limit, default));
         (await write).Should().BeOfType<WriteResult.Done>();
         (await cluster.TokensAsync(1, isStrong: true)).Should().Equal("after", "kept");
         cluster[0].Monitor.View.LastLogIndex.Value.Should().Be(before.Value + 2);
@@ -404,7 +404,7 @@ public sealed class TransactionTests
         {
             cluster.Network.Heal();
 
-            // Until the node hears from the leader again, it answers from the content of its borrowed turn.
+            // Until the node hears from the leader again, it answers from the content at the grant of its delegated lock.
             await cluster.SettleAsync();
             var failure = await FailAsync(open, "SELECT 1");
             failure.Code.Should().Be(FailureCode.TransactionLost);

@@ -53,7 +53,7 @@ internal sealed class Simulation
             new TicketWorkload(cluster, databases[1]),
             new StockWorkload(cluster, databases[2]),
             new ConflictWorkload(cluster),
-            new TurnWorkload(cluster),
+            new WriteLockWorkload(cluster),
             new RowidWorkload(cluster, databases[0]),
         ];
         _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
@@ -832,7 +832,9 @@ internal sealed class Simulation
         await work;
     }
 
-    /// <summary>Requires writes within <see cref="_pauseMax"/>, after the end of lingering faults and of idle clients' turns.</summary>
+    /// <summary>
+    /// Requires writes within <see cref="_pauseMax"/>, after the end of lingering faults and of idle clients' write locks.
+    /// </summary>
     private async Task WithoutPauseAsync(Task writes, string what)
     {
         var end = _cluster.Loop.Now + _nemesis.FindAftereffects() + _pauseMax;

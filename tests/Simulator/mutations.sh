@@ -71,18 +71,18 @@ mutate lease-pauses-in-sleep $lease 'runtime.Uptime < grant' 'runtime.Time.GetEl
 # Broken rules of numbered ids.
 mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > last ? null' 'number != last ? null'
 
-# Broken rules of the lent turn.
-turns=Replication/Transactions
-mutate turn-lent-on-entry $turns/LeaderTransactions.cs 'waiting.Request!.Borrows' 'false'
-mutate lent-turn-not-exclusive $turns/LeaderTransactions.cs '|| request.Borrows' ''
-mutate lost-turn-commits $turns/LeaderTransactions.cs 'Expire(transaction, timeout);' \
-  'if (transaction.Stage is Lent) queue.EndTurn(transaction); else Expire(transaction, timeout);'
-mutate returned-work-dropped $turns/LeaderTransactions.cs 'TakeBack(transaction, request.Borrowed)' 'TakeBack(transaction, null)'
-mutate borrower-behind $turns/BorrowedTurns.cs 'start, grant, limits' \
+# Broken rules of the delegated lock.
+transactions=Replication/Transactions
+mutate lock-delegated-on-entry $transactions/LeaderTransactions.cs 'waiting.Request!.RequestsLock' 'false'
+mutate delegated-lock-not-exclusive $transactions/LeaderTransactions.cs '|| request.RequestsLock' ''
+mutate lost-lock-commits $transactions/LeaderTransactions.cs 'Expire(transaction, timeout);' \
+  'if (transaction.Stage is Delegated) queue.ReleaseLock(transaction); else Expire(transaction, timeout);'
+mutate returned-work-dropped $transactions/LeaderTransactions.cs 'TakeBack(transaction, request.Delegated)' 'TakeBack(transaction, null)'
+mutate lock-holder-behind $transactions/DelegatedLocks.cs 'start, grant, limits' \
   'start, grant with { Position = new(databases.PositionOf(start.Database)) }, limits'
-mutate borrower-ahead $turns/BorrowedTurns.cs 'databases.PositionOf(database) == call.Turn.Position.Value' 'true'
-mutate borrower-has-own-seed $turns/BorrowedTurn.cs 'grant.Context' 'grant.Context with { Seed = 0 }'
-mutate turn-not-compared Database/Writes/TransactionSteps.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
+mutate lock-holder-ahead $transactions/DelegatedLocks.cs 'databases.PositionOf(database) == call.Lock.Position.Value' 'true'
+mutate lock-holder-has-own-seed $transactions/DelegatedLock.cs 'grant.Context' 'grant.Context with { Seed = 0 }'
+mutate delegated-work-not-compared Database/Writes/TransactionSteps.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'

@@ -175,7 +175,7 @@ internal sealed class Cluster
     /// <param name="cancellation">Cancels the call; its outcome is then unknown.</param>
     /// <param name="streams">Whether to return at the first rows of a query. A failure after them cannot be hidden by another
     /// attempt.</param>
-    /// <param name="waitsForTurn">See <see cref="ServerRequest.WaitsForTurn"/>.</param>
+    /// <param name="waitsForLock">See <see cref="ServerRequest.WaitsForLock"/>.</param>
     /// <param name="mayBeDone">See <see cref="ServerRequest.MayBeDone"/>.</param>
     /// <exception cref="DistDbException">The call was rejected, or no node responded.</exception>
     public Task<Answer> SendAsync(
@@ -183,7 +183,7 @@ internal sealed class Cluster
         TimeSpan timeout,
         CancellationToken cancellation,
         bool streams = false,
-        bool waitsForTurn = false,
+        bool waitsForLock = false,
         bool mayBeDone = false
     ) =>
         SendAsync(
@@ -194,7 +194,7 @@ internal sealed class Cluster
                 Id = call.Id,
                 PrefersLeader = PrefersLeader(call),
                 PrefersNearby = RunsAtAnyNode(call),
-                WaitsForTurn = waitsForTurn,
+                WaitsForLock = waitsForLock,
                 MayBeDone = mayBeDone,
             },
             streams,
@@ -270,7 +270,7 @@ internal sealed class Cluster
             // Only a refusal by all nodes in a row shows that a new token is invalid. The node that knows it may have failed for a moment.
             tokenRefusals = request.HasNewToken && failure.Code is ErrorCodes.Unauthorized or ErrorCodes.Forbidden ? tokenRefusals + 1 : 0;
             var mayBeBehind = tokenRefusals > 0 && tokenRefusals < _servers.Length;
-            if (!failure.IsRetryable && !(request.WaitsForTurn && failure.IsWaitOver) && !mayBeBehind)
+            if (!failure.IsRetryable && !(request.WaitsForLock && failure.IsWaitOver) && !mayBeBehind)
             {
                 // If another write has the key, no attempt of this one can be executed.
                 throw Explain(request, failure, mayBeDone && failure.Code != ErrorCodes.IdReused);

@@ -30,11 +30,11 @@ internal sealed class Route(Cluster home, string database, bool follows)
         TimeSpan timeout,
         CancellationToken cancellation,
         bool streams = false,
-        bool waitsForTurn = false
+        bool waitsForLock = false
     ) =>
         home.Forwarding is null || !follows
-            ? Cluster.SendAsync(call, timeout, cancellation, streams, waitsForTurn)
-            : FollowOrSearchAsync(home.Forwarding, call, timeout, streams, waitsForTurn, cancellation);
+            ? Cluster.SendAsync(call, timeout, cancellation, streams, waitsForLock)
+            : FollowOrSearchAsync(home.Forwarding, call, timeout, streams, waitsForLock, cancellation);
 
     /// <summary>Makes later reads see all acknowledged writes.</summary>
     /// <exception cref="DistDbException">No node could confirm them.</exception>
@@ -53,13 +53,13 @@ internal sealed class Route(Cluster home, string database, bool follows)
         Call call,
         TimeSpan timeout,
         bool streams,
-        bool waitsForTurn,
+        bool waitsForLock,
         CancellationToken cancellation
     )
     {
         try
         {
-            return await FollowAsync(forwarding, call, timeout, streams, waitsForTurn, cancellation).ConfigureAwait(false);
+            return await FollowAsync(forwarding, call, timeout, streams, waitsForLock, cancellation).ConfigureAwait(false);
         }
         catch (DistDbException e)
             when (e.Code is ErrorCodes.Unauthorized or ErrorCodes.NoSuchDatabase or DistDbException.Unreachable
@@ -82,7 +82,7 @@ internal sealed class Route(Cluster home, string database, bool follows)
         try
         {
             await search
-                .FollowAsync(forwarding, Cluster.StrongRead(database), _searchTimeout, streams: false, waitsForTurn: false, cancellation)
+                .FollowAsync(forwarding, Cluster.StrongRead(database), _searchTimeout, streams: false, waitsForLock: false, cancellation)
                 .ConfigureAwait(false);
             forwarding.Remember(database, search.Cluster);
         }
@@ -98,7 +98,7 @@ internal sealed class Route(Cluster home, string database, bool follows)
         Call call,
         TimeSpan timeout,
         bool streams,
-        bool waitsForTurn,
+        bool waitsForLock,
         CancellationToken cancellation
     )
     {
@@ -122,7 +122,7 @@ internal sealed class Route(Cluster home, string database, bool follows)
                     call = call with { MinIndex = Cluster.Index };
                 }
 
-                return await Cluster.SendAsync(call, Left(), cancellation, streams, waitsForTurn, mayBeDone).ConfigureAwait(false);
+                return await Cluster.SendAsync(call, Left(), cancellation, streams, waitsForLock, mayBeDone).ConfigureAwait(false);
             }
             catch (DistDbException e) when (e.MovedTo is { } address && forwarding.Resolve(address) is { } next)
             {

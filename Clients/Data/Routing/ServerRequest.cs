@@ -25,6 +25,6 @@ internal sealed record ServerRequest(TimeSpan Timeout)
     /// <summary>Idempotency key; null for reads.</summary>
     public string? Id { get; init; }
 
-    /// <summary>Whether to retry after a node's <c>timeout</c>; true for requests that only wait for their turn.</summary>
-    public bool WaitsForTurn { get; init; }
+    /// <summary>Whether to retry after a node's <c>timeout</c>; true for requests that only wait for the write lock.</summary>
+    public bool WaitsForLock { get; init; }
 }

@@ -277,7 +277,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         try
         {
             // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
-            var answer = await route.SendAsync(call, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
+            var answer = await route.SendAsync(call, timeout, cancellation, waitsForLock: true).ConfigureAwait(false);
             Opened(answer.Server!, answer.Transaction!);
             return answer;
         }

@@ -135,7 +135,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
         var write = Cluster.Fence(route.Database, _id.ToString());
         try
         {
-            await route.SendAsync(write, timeout, cancellation, waitsForTurn: true).ConfigureAwait(false);
+            await route.SendAsync(write, timeout, cancellation, waitsForLock: true).ConfigureAwait(false);
             return false;
         }
         catch (DistDbException e) when (e.Code == ErrorCodes.IdReused)

@@ -168,7 +168,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
         try
         {
             Directory.CreateDirectory(System.IO.Path.GetDirectoryName(Path)!);
-            using var turn = WaitForOtherInstances();
+            using var markerLock = WaitForOtherInstances();
             if (Marker.Read(Path) is { } placed)
             {
                 return placed;
@@ -199,13 +199,13 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
 
     private FileStream WaitForOtherInstances()
     {
-        FileStream? turn;
-        while ((turn = Marker.TryLock(Path)) is null)
+        FileStream? markerLock;
+        while ((markerLock = Marker.TryLock(Path)) is null)
         {
             Notices.Print($"Waiting for another process that imports {Path}.");
             Thread.Sleep(100);
         }
 
-        return turn;
+        return markerLock;
     }
 }

@@ -54,8 +54,8 @@ internal sealed class MarkerWatch(string path, Marker? found)
             try
             {
                 // An instance that has the lock is raising the version just now. It may be frozen, so this one does not wait.
-                using var turn = found is null ? null : Marker.TryLock(path);
-                using var file = turn is null ? null : Marker.Open(path, FileAccess.ReadWrite);
+                using var markerLock = found is null ? null : Marker.TryLock(path);
+                using var file = markerLock is null ? null : Marker.Open(path, FileAccess.ReadWrite);
                 if (file is not null && Marker.Read(file) is { } marker && IsCurrent(marker))
                 {
                     (marker with { HasData = hasData ?? marker.HasData, Version = marker.Version + 1 }).Write(file);

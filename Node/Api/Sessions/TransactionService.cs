@@ -232,7 +232,7 @@ internal sealed class TransactionService(
             {
                 if (steps.Begin is not null && IsWorthRepeating(failure))
                 {
-                    // The client sends the whole request again, and this transaction must not keep the turn meanwhile.
+                    // The client sends the whole request again, and this transaction must not keep the write lock meanwhile.
                     transaction.Dispose();
                 }
 

@@ -302,7 +302,7 @@ internal sealed class DatabaseWriter : IDisposable
         transaction.Protocol = _entry.Protocol;
         if (transaction.HasUnchecked)
         {
-            // It has had the turn, so it is the entry's first write.
+            // It has held the write lock, so it is the entry's first write.
             AcceptBasis(transaction);
         }
         else if (transaction.Version == _version || (!transaction.HasWritten && transaction.Version > _discardedVersion))

@@ -31,7 +31,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         }
 
         var outcome = new StepOutcome(result, failure);
-        transaction.Add(statement, outcome, kind, connection.LastInsertId, isFinal: transaction.HasTurn && !isOnEntry);
+        transaction.Add(statement, outcome, kind, connection.LastInsertId, isFinal: transaction.HasWriteLock && !isOnEntry);
         return outcome;
     }
 
@@ -121,7 +121,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         return null;
     }
 
-    /// <summary>Executes the statements of a borrowed turn as if the client sent them now, and compares their results.</summary>
+    /// <summary>Executes the statements of a delegated lock as if the client sent them now, and compares their results.</summary>
     private Failure? Check(TransactionJournal transaction, WriteRights rights)
     {
         while (transaction.CheckFailure is null && transaction.Unchecked.TryPeek(out var seen))

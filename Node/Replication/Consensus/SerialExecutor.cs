@@ -15,7 +15,7 @@ internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)
     private volatile bool _stopping;
 
     // Held during the work; guards the following fields. A thread that releases it must check for new work afterwards.
-    private readonly Lock _turn = new();
+    private readonly Lock _running = new();
     private bool _isRunning;
     private long _wakesAt;
     private ExceptionDispatchInfo? _failure;
@@ -34,7 +34,7 @@ internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)
     /// <param name="roundsMax">How often this thread may do the work if more arrives in the meantime, from 1.</param>
     public void Execute(int roundsMax = 1)
     {
-        if (Interlocked.Exchange(ref _hasWork, true) || _turn.IsHeldByCurrentThread)
+        if (Interlocked.Exchange(ref _hasWork, true) || _running.IsHeldByCurrentThread)
         {
             return;
         }
@@ -59,7 +59,7 @@ internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)
     {
         while (true)
         {
-            using (runtime.Enter(_turn))
+            using (runtime.Enter(_running))
             {
                 _isRunning = false;
                 _failure?.Throw();
@@ -92,7 +92,7 @@ internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)
     /// <summary>Returns false if another thread is working.</summary>
     private bool TryWork()
     {
-        if (!_turn.TryEnter())
+        if (!_running.TryEnter())
         {
             return false;
         }
@@ -111,7 +111,7 @@ internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)
         }
         finally
         {
-            _turn.Exit();
+            _running.Exit();
         }
 
         return true;

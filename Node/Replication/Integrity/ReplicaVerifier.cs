@@ -28,7 +28,7 @@ internal sealed class ReplicaVerifier(
     ILogger logger
 ) : IDisposable
 {
-    private readonly SemaphoreSlim _operatorTurn = new(1);
+    private readonly SemaphoreSlim _operatorLock = new(1);
     private readonly Lock _lock = new();
     private readonly VerificationSchedule _schedule = new(self, options, runtime.Time.GetTickMs(), runtime.Time.GetUtcNow());
     private (VerificationRun Run, Task Task)? _scheduled;
@@ -136,7 +136,7 @@ internal sealed class ReplicaVerifier(
 
     private async Task<VerifyAnswer> VerifyAsync(Func<VerificationPlan> plan, Caller caller, CancellationToken cancellationToken)
     {
-        await runtime.EnterAsync(_operatorTurn, Timeout.InfiniteTimeSpan, cancellationToken);
+        await runtime.EnterAsync(_operatorLock, Timeout.InfiniteTimeSpan, cancellationToken);
         var running = RunAsync();
         _ = running.LogFailureAsync(logger, "A verification");
         return await running.WaitAsync(cancellationToken);
@@ -152,7 +152,7 @@ internal sealed class ReplicaVerifier(
             finally
             {
                 _requested = null;
-                _operatorTurn.Release();
+                _operatorLock.Release();
             }
         }
     }

@@ -63,8 +63,8 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
         }
 
         // A repetition waits for the first request, which may end up in the outbox.
-        var turn = runtime.NewCompletion();
-        while (TakeTurn((write.Database, key), turn.Task) is { } earlier)
+        var keyLock = runtime.NewCompletion();
+        while (TryLockKey((write.Database, key), keyLock.Task) is { } earlier)
         {
             await earlier;
         }
@@ -80,7 +80,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
                 _running.Remove((write.Database, key));
             }
 
-            turn.SetResult();
+            keyLock.SetResult();
         }
     }
 
@@ -109,8 +109,8 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
             )
         : new WriteResult.Tentative(known.Id, known.Index, known.Results);
 
-    /// <summary>Returns the request that has the turn; null if the caller has it now.</summary>
-    private Task? TakeTurn((string, string) key, Task own)
+    /// <summary>Returns the request that holds the lock of an idempotency key; null if the caller holds it now.</summary>
+    private Task? TryLockKey((string, string) key, Task own)
     {
         lock (_running)
         {

@@ -75,8 +75,8 @@ internal sealed class TentativeCopies(
             return (null, position.AppliedOf(database), null);
         }
 
-        using var turn = await EnterAsync(database, minIndex, deadline, cancellationToken);
-        return (turn.Copy?.Lease(), turn.Index, turn.Failure);
+        using var held = await EnterAsync(database, minIndex, deadline, cancellationToken);
+        return (held.Copy?.Lease(), held.Index, held.Failure);
     }
 
     /// <inheritdoc cref="OfflineService.ExecuteTentativelyAsync"/>
@@ -123,7 +123,7 @@ internal sealed class TentativeCopies(
         }
     }
 
-    /// <summary>Deletes the copies. Those in use are deleted when their turn ends.</summary>
+    /// <summary>Deletes the copies. Those in use are deleted when their lock is released.</summary>
     public void Dispose()
     {
         lock (_slots)
@@ -144,10 +144,10 @@ internal sealed class TentativeCopies(
         Func<WriteResult.Tentative, WriteResult> keep
     )
     {
-        using var turn = await EnterAsync(write.Database, minIndex, deadline, CancellationToken.None);
-        if (turn.Copy is not { } copy)
+        using var held = await EnterAsync(write.Database, minIndex, deadline, CancellationToken.None);
+        if (held.Copy is not { } copy)
         {
-            return new WriteResult.NotDone(turn.Failure!);
+            return new WriteResult.NotDone(held.Failure!);
         }
 
         WriteResult? answer = null;
@@ -171,7 +171,7 @@ internal sealed class TentativeCopies(
 
         bool Keep(WriteOutcome.Succeeded succeeded)
         {
-            var tentative = new WriteResult.Tentative(Id: null, turn.Index, succeeded.Results) { Tables = succeeded.Tables };
+            var tentative = new WriteResult.Tentative(Id: null, held.Index, succeeded.Results) { Tables = succeeded.Tables };
             answer = succeeded.OnlyReads ? tentative : keep(tentative);
             return answer is WriteResult.Tentative { Id: not null };
         }
@@ -218,8 +218,8 @@ internal sealed class TentativeCopies(
         );
     }
 
-    /// <summary>Waits for the turn to use a current copy. If the time is over first, a copy that has begun is still completed.</summary>
-    private async Task<Turn> EnterAsync(string database, LogIndex minIndex, Deadline deadline, CancellationToken cancellationToken)
+    /// <summary>Waits for the lock of a current copy. If the time is over first, a copy that has begun is still completed.</summary>
+    private async Task<CopyLock> EnterAsync(string database, LogIndex minIndex, Deadline deadline, CancellationToken cancellationToken)
     {
         if (databases.RefusalToWrite(database) is { } refusal)
         {
@@ -227,7 +227,7 @@ internal sealed class TentativeCopies(
         }
 
         using var timeout = deadline.CancelAfter(cancellationToken, stopping);
-        var entering = TakeTurnAsync(database, minIndex, timeout.Token);
+        var entering = LockAsync(database, minIndex, timeout.Token);
         try
         {
             return await entering.WaitAsync(timeout.Token);
@@ -250,7 +250,7 @@ internal sealed class TentativeCopies(
         async Task EndAsync() => (await entering).Dispose();
     }
 
-    private async Task<Turn> TakeTurnAsync(string database, LogIndex minIndex, CancellationToken cancellationToken)
+    private async Task<CopyLock> LockAsync(string database, LogIndex minIndex, CancellationToken cancellationToken)
     {
         // A copy from after this moment is current enough, however long the wait takes.
         var (applied, changed) = (position.AppliedOf(database), databases.PositionOf(database));
@@ -263,19 +263,19 @@ internal sealed class TentativeCopies(
             slot.UserCount++;
         }
 
-        var hasTurn = false;
-        Turn? turn = null;
+        var hasLock = false;
+        CopyLock? held = null;
         try
         {
             await runtime.EnterAsync(slot.Gate, Timeout.InfiniteTimeSpan, cancellationToken);
-            hasTurn = true;
+            hasLock = true;
             if (slot.Copy is not { } copy || copy.Revision < revision || !(copy.Database.CopiedIndex >= changed || MayLag(copy)))
             {
                 copy = await runtime.Run(() => RenewAsync(database, slot), CancellationToken.None);
             }
 
             var index = copy.Database.CopiedIndex >= changed ? LogIndex.Max(copy.Index, applied) : copy.Index;
-            return turn = new(copy.Database, index, Leave);
+            return held = new(copy.Database, index, Leave);
         }
         catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException or IOException or UnauthorizedAccessException)
         {
@@ -283,7 +283,7 @@ internal sealed class TentativeCopies(
         }
         finally
         {
-            if (turn is null)
+            if (held is null)
             {
                 Leave();
             }
@@ -306,7 +306,7 @@ internal sealed class TentativeCopies(
                 }
             }
 
-            if (hasTurn)
+            if (hasLock)
             {
                 slot.Gate.Release();
             }
@@ -361,16 +361,16 @@ internal sealed class TentativeCopies(
     /// <summary>The place of one database's copy.</summary>
     private sealed class Slot
     {
-        /// <summary>Held during a turn. It needs no disposal.</summary>
+        /// <summary>Held by the request that uses the copy. It needs no disposal.</summary>
         public SemaphoreSlim Gate { get; } = new(1);
 
-        /// <summary>Changed only during a turn, or without users.</summary>
+        /// <summary>Changed only under the lock, or without users.</summary>
         public Copy? Copy { get; set; }
 
         /// <summary>Counts the invalidations.</summary>
         public long Revision { get; set; }
 
-        /// <summary>The requests that have the turn, or wait for it.</summary>
+        /// <summary>The requests that hold the lock, or wait for it.</summary>
         public int UserCount { get; set; }
 
         public long UsedAt { get; set; }
@@ -384,9 +384,9 @@ internal sealed class TentativeCopies(
     }
 
     /// <summary>The exclusive use of a copy, or why there is none.</summary>
-    private sealed record Turn(TentativeDatabase? Copy, LogIndex Index, Action? Leave) : IDisposable
+    private sealed record CopyLock(TentativeDatabase? Copy, LogIndex Index, Action? Leave) : IDisposable
     {
-        public Turn(Failure failure)
+        public CopyLock(Failure failure)
             : this(null, default, null) => Failure = failure;
 
         public Failure? Failure { get; }

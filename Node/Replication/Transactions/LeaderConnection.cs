@@ -72,7 +72,7 @@ internal sealed class LeaderConnection(
         var call = new Call(
             leader,
             request,
-            runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + (request.Borrowed?.CheckTime ?? default) + _grace),
+            runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + (request.Delegated?.CheckTime ?? default) + _grace),
             runtime.Time.GetTickMs()
         )
         {

@@ -16,11 +16,11 @@ internal abstract record LeaderStage(TransactionRequest? Request = null)
     /// <param name="Reply">The last response, which is sent again if its request arrives twice.</param>
     public sealed record Idle(TransactionReply? Reply) : LeaderStage;
 
-    /// <summary>Its client's node has the turn, and returns it with the commit or the next request.</summary>
+    /// <summary>Its client's node has the write lock, and returns it with the commit or the next request.</summary>
     /// <param name="Reply">The grant, which is sent again if its request arrives twice.</param>
-    public sealed record Lent(TransactionReply Reply) : LeaderStage;
+    public sealed record Delegated(TransactionReply Reply) : LeaderStage;
 
-    /// <summary>Its request waits for the lane, the turn or another transaction.</summary>
+    /// <summary>Its request waits for the lane, the write lock or another transaction.</summary>
     /// <param name="IsPostponed">Whether it also waits until its database has no open entry.</param>
     public sealed record Waiting(TransactionRequest? Request, bool IsPostponed = false) : LeaderStage(Request);
 
@@ -59,17 +59,19 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>Identifies the process of <see cref="Origin"/> when the transaction began; 0 if unknown.</summary>
     public ulong Incarnation { get; set; }
 
-    /// <summary>Its executed statements; null until the first one, or its turn.</summary>
+    /// <summary>Its executed statements; null until the first one, or until it gets the write lock.</summary>
     public TransactionJournal? Content { get; set; }
 
     /// <summary>The time that its statements have taken, with their repetitions.</summary>
     public TimeSpan Spent { get; set; } = TimeSpan.FromMilliseconds(start.ReadsMs);
 
-    /// <summary>Whether it is too expensive to repeat for each statement. Then it needs its turn, and nothing runs beside it.</summary>
+    /// <summary>
+    /// Whether it is too expensive to repeat for each statement. Then it needs the write lock, and nothing runs beside it.
+    /// </summary>
     public bool IsLong => Spent > _spentMax || (Content?.Steps.Count ?? Start.Reads.Count) > StepsMax;
 
-    /// <summary>Whether it has its turn, or waits for it.</summary>
-    public bool NeedsTurn { get; set; }
+    /// <summary>Whether it has the write lock, or waits for it.</summary>
+    public bool NeedsWriteLock { get; set; }
 
     /// <summary>Its place in the <see cref="ConflictQueues"/>, or null.</summary>
     public int? Queue { get; set; }
@@ -115,11 +117,11 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
                     or
                     (Waiting, Executing)
                     or
-                    (Executing, Waiting or Withheld or Idle or Lent)
+                    (Executing, Waiting or Withheld or Idle or Delegated)
                     or
-                    (Withheld or Lent, Idle)
+                    (Withheld or Delegated, Idle)
                     or
-                    (not (Executing or Lent or Ended), Proposed)
+                    (not (Executing or Delegated or Ended), Proposed)
                     or
                     (not Ended, Ended),
             "a transaction at the leader has one request at a time, and ends once"

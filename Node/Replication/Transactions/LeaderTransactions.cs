@@ -15,9 +15,9 @@ namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
 /// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements in their database's lane,
-/// concurrently or during their turn (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any
+/// concurrently or with the write lock (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any
 /// other write and receives the statements here. Transactions end with the leader's term. Thread safe; its lock is not held during a
-/// statement. A turn may be lent to the client's node, which then executes the statements first (<see cref="BorrowedTurns"/>).
+/// statement. The lock may be delegated to the client's node, which then executes the statements first (<see cref="DelegatedLocks"/>).
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class LeaderTransactions(
@@ -77,11 +77,11 @@ internal sealed class LeaderTransactions(
             {
                 var transaction = _all.GetValueOrDefault(request.Transaction);
                 transaction?.IdleAt = runtime.Time.DeadlineAfter(limits.Idle);
-                if (transaction is { Stage: Lent } && request.Borrowed is { } work)
+                if (transaction is { Stage: Delegated } && request.Delegated is { } work)
                 {
                     transaction.Spent = TimeSpan.FromMilliseconds((long)transaction.Start.ReadsMs + work.SpentMs);
                 }
-                else if (request.Borrowed is not null && _ended.Find(request.Transaction) is { } reason)
+                else if (request.Delegated is not null && _ended.Find(request.Transaction) is { } reason)
                 {
                     // The first notice may have been lost, and the client is still working in vain.
                     Reply(from, new(request.Term, request.Transaction, TransactionReply.Unrequested, IsOver: true, null, reason));
@@ -164,9 +164,9 @@ internal sealed class LeaderTransactions(
         var hasEnded = false;
         Change(() =>
         {
-            if (queue.BeginTurn(database) is { Stage: not Ended } begun)
+            if (queue.GrantLock(database) is { Stage: not Ended } begun)
             {
-                _byDatabase[database].Turn = begun;
+                _byDatabase[database].LockHolder = begun;
             }
 
             if (_byDatabase.GetValueOrDefault(database) is { } state)
@@ -226,12 +226,15 @@ internal sealed class LeaderTransactions(
         var id = commit.Interactive!.Transaction;
         Change(() =>
         {
-            if (_all.GetValueOrDefault(id) is { Stage: Lent } lent && !lent.TryReserve(TakeBack(lent, commit.Borrowed)))
+            if (
+                _all.GetValueOrDefault(id) is { Stage: Delegated } delegated
+                && !delegated.TryReserve(TakeBack(delegated, commit.Delegated))
+            )
             {
-                End(lent, MemoryBudget.ExhaustedInTransaction);
+                End(delegated, MemoryBudget.ExhaustedInTransaction);
             }
         });
-        using var turn = _lock.EnterScope();
+        using var held = _lock.EnterScope();
         content = _all.TryGetValue(id, out var transaction) ? transaction.Content : null;
         return content is null ? _ended.Find(id) ?? Unknown : null;
     }
@@ -256,7 +259,7 @@ internal sealed class LeaderTransactions(
         return isCommitted;
     }
 
-    /// <summary>The transaction is part of a proposed batch. Its turn ends. Needs its lane.</summary>
+    /// <summary>The transaction is part of a proposed batch. It releases the write lock. Needs its lane.</summary>
     public void Committing(WriteCommand commit) =>
         Change(() =>
         {
@@ -346,14 +349,14 @@ internal sealed class LeaderTransactions(
         {
             // The batch of a commit has already undone its statements.
             state.Present = transaction.Stage is Proposed && state.Present == transaction ? null : state.Present;
-            hasWork |= state.Present == transaction || (state.Turn == transaction && state.Open.Count > 0);
-            state.Turn = state.Turn == transaction ? null : state.Turn;
+            hasWork |= state.Present == transaction || (state.LockHolder == transaction && state.Open.Count > 0);
+            state.LockHolder = state.LockHolder == transaction ? null : state.LockHolder;
             Retire(database, state);
         }
 
-        if (transaction.NeedsTurn)
+        if (transaction.NeedsWriteLock)
         {
-            queue.EndTurn(transaction);
+            queue.ReleaseLock(transaction);
         }
 
         Signal(transaction, hasWork);
@@ -386,7 +389,7 @@ internal sealed class LeaderTransactions(
     {
         using var execution = CancellationTokenSource.CreateLinkedTokenSource(interruption);
         TransactionRequest? request = null;
-        var hasTurn = false;
+        var hasWriteLock = false;
         Change(() =>
         {
             if (interruption.IsCancellationRequested)
@@ -396,7 +399,7 @@ internal sealed class LeaderTransactions(
             else if (MayRun(transaction, isOnEntry: entry is not null))
             {
                 var state = _byDatabase[transaction.Start.Database];
-                (request, hasTurn, state.Present) = (transaction.Stage.Request, state.Turn == transaction, transaction);
+                (request, hasWriteLock, state.Present) = (transaction.Stage.Request, state.LockHolder == transaction, transaction);
                 transaction.Move(new Executing(request, execution));
                 transaction.QueuedUntil = null;
             }
@@ -409,7 +412,7 @@ internal sealed class LeaderTransactions(
         var (outcome, started) = (new StepOutcome(null, TransactionExecutor.Interrupted, IsOver: true), runtime.Time.GetTimestamp());
         try
         {
-            outcome = Execute(transaction, request, hasTurn, execution.Token);
+            outcome = Execute(transaction, request, hasWriteLock, execution.Token);
         }
         catch (Exception e) when (InternalErrors.IsBug(e))
         {
@@ -469,12 +472,12 @@ internal sealed class LeaderTransactions(
         }
     }
 
-    /// <summary>A turn is not lent during an open entry, because the file's position does not include that yet.</summary>
+    /// <summary>The write lock is not delegated during an open entry, because the file's position does not include that yet.</summary>
     private bool MayRun(LeaderTransaction transaction, bool isOnEntry) =>
         transaction.Stage is Waiting waiting
-        && !(isOnEntry && (waiting.IsPostponed || waiting.Request!.Borrows || transaction.IsLong))
-        && _byDatabase[transaction.Start.Database].Turn is var turn
-        && (turn == transaction || !(transaction.NeedsTurn || turn is { IsLong: true } || _conflicts.MustWait(transaction)));
+        && !(isOnEntry && (waiting.IsPostponed || waiting.Request!.RequestsLock || transaction.IsLong))
+        && _byDatabase[transaction.Start.Database].LockHolder is var holder
+        && (holder == transaction || !(transaction.NeedsWriteLock || holder is { IsLong: true } || _conflicts.MustWait(transaction)));
 
     private void Take(NodeId from, ulong incarnation, TransactionRequest request)
     {
@@ -514,7 +517,10 @@ internal sealed class LeaderTransactions(
         else if (from != transaction.Origin || request.Number <= transaction.Number)
         {
             // The client's node repeats a request until it has an answer. Executing it again would add an INSERT to the transaction twice.
-            if (((transaction.Stage as Idle)?.Reply ?? (transaction.Stage as Lent)?.Reply) is { } reply && reply.Number == request.Number)
+            if (
+                ((transaction.Stage as Idle)?.Reply ?? (transaction.Stage as Delegated)?.Reply) is { } reply
+                && reply.Number == request.Number
+            )
             {
                 Reply(from, reply);
             }
@@ -528,13 +534,13 @@ internal sealed class LeaderTransactions(
             Reply(from, new(request.Term, request.Transaction, request.Number, IsOver: true, null, null));
             return;
         }
-        else if (transaction.Stage is not (Idle or Lent))
+        else if (transaction.Stage is not (Idle or Delegated))
         {
             // A node sends a statement only after the last response. If this one is still wanted, the node repeats it.
             return;
         }
 
-        var returnedBytes = transaction.Stage is Lent ? TakeBack(transaction, request.Borrowed) : 0;
+        var returnedBytes = transaction.Stage is Delegated ? TakeBack(transaction, request.Delegated) : 0;
         transaction.Move(new Waiting(request));
         transaction.Number = request.Number;
         transaction.RequestDeadline = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
@@ -545,27 +551,27 @@ internal sealed class LeaderTransactions(
         }
 
         if (
-            !transaction.NeedsTurn
-            && (!transaction.Start.Rules.IsConcurrent || request.Borrows || transaction.IsLong || IsLockingWrite(transaction, request))
+            !transaction.NeedsWriteLock
+            && (!transaction.Start.Rules.IsConcurrent || request.RequestsLock || transaction.IsLong || IsLockingWrite(transaction, request))
         )
         {
-            transaction.NeedsTurn = true;
-            queue.AddTurn(transaction, request.Term);
+            transaction.NeedsWriteLock = true;
+            queue.RequestLock(transaction, request.Term);
         }
-        else if (!transaction.NeedsTurn && request is { Statement: { } statement, Describes: false })
+        else if (!transaction.NeedsWriteLock && request is { Statement: { } statement, Describes: false })
         {
             _conflicts.Join(transaction, statement);
         }
 
         Signal(
             transaction,
-            hasWork: !transaction.NeedsTurn || _byDatabase.GetValueOrDefault(transaction.Start.Database)?.Turn == transaction
+            hasWork: !transaction.NeedsWriteLock || _byDatabase.GetValueOrDefault(transaction.Start.Database)?.LockHolder == transaction
         );
     }
 
-    /// <summary>Takes a lent turn back. The lane checks its statements before it does anything else for the transaction.</summary>
+    /// <summary>Takes a delegated lock back. The lane checks its statements before it does anything else for the transaction.</summary>
     /// <returns>Their bytes.</returns>
-    private static long TakeBack(LeaderTransaction transaction, BorrowedWork? work)
+    private static long TakeBack(LeaderTransaction transaction, DelegatedWork? work)
     {
         transaction.Move(new Idle(null));
         (transaction.Content!.Unchecked, transaction.Content.Master) = (new(work?.Statements ?? []), work?.Master);
@@ -592,10 +598,15 @@ internal sealed class LeaderTransactions(
         start.Caller.Share is { } share ? _all.Values.Count(t => t.Start.Caller.Share == share) : 0;
 
     /// <summary>Executes a request without the lock.</summary>
-    private StepOutcome Execute(LeaderTransaction transaction, TransactionRequest request, bool hasTurn, CancellationToken interruption)
+    private StepOutcome Execute(
+        LeaderTransaction transaction,
+        TransactionRequest request,
+        bool hasWriteLock,
+        CancellationToken interruption
+    )
     {
         var (start, content) = (transaction.Start, transaction.Content ?? Begin(transaction));
-        content.HasTurn = hasTurn;
+        content.HasWriteLock = hasWriteLock;
         return executor.Execute(start, transaction.Origin, content, request, transaction.RequestDeadline.Remaining, interruption);
     }
 
@@ -620,10 +631,10 @@ internal sealed class LeaderTransactions(
         {
             End(transaction, failure);
         }
-        else if (transaction.Stage.Request!.Borrows)
+        else if (transaction.Stage.Request!.RequestsLock)
         {
             reply = reply with { Grant = new(new(databases.PositionOf(transaction.Start.Database)), transaction.Content!.Context) };
-            transaction.Move(new Lent(reply));
+            transaction.Move(new Delegated(reply));
         }
         else
         {
@@ -636,7 +647,7 @@ internal sealed class LeaderTransactions(
     /// <summary>Ends a transaction, and answers its request if it has one.</summary>
     private void Abort(LeaderTransaction transaction, Failure reason)
     {
-        if (transaction.Stage is Lent)
+        if (transaction.Stage is Delegated)
         {
             // Its next statement would not come here to learn the reason.
             Expire(transaction, reason);
@@ -667,13 +678,15 @@ internal sealed class LeaderTransactions(
         return wasRestarted || (origin.IsSilent && IsAwaited(transaction));
     }
 
-    /// <summary>Whether others wait for a transaction. Concurrent ones are in no queue, but do not run beside a long turn either.</summary>
+    /// <summary>
+    /// Whether others wait for a transaction. Concurrent ones are in no queue, but do not run next to a long lock holder either.
+    /// </summary>
     private bool IsAwaited(LeaderTransaction transaction) =>
         queue.IsAwaited(transaction)
         || (
             transaction.IsLong
             && _byDatabase.GetValueOrDefault(transaction.Start.Database) is { } state
-            && state.Turn == transaction
+            && state.LockHolder == transaction
             && state.Open.Exists(other => other != transaction && other.Stage.Request is not null)
         );
 
@@ -747,8 +760,8 @@ internal sealed class LeaderTransactions(
         /// <summary>In the order in which they began.</summary>
         public List<LeaderTransaction> Open { get; } = [];
 
-        /// <summary>The one that has the turn, or null.</summary>
-        public LeaderTransaction? Turn { get; set; }
+        /// <summary>The one that has the write lock, or null.</summary>
+        public LeaderTransaction? LockHolder { get; set; }
 
         /// <summary>The last one that has run, whose effects the writer may still have; or null.</summary>
         public LeaderTransaction? Present { get; set; }

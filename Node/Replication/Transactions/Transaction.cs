@@ -48,12 +48,13 @@ internal abstract record TransactionPlace
     public record OnLeader(NodeId Leader, Term Term, int RequestCount) : TransactionPlace;
 
     /// <summary>
-    /// The leader has lent it the turn, so this node executes its statements (<see cref="BorrowedTurns"/>). That ends when the leader has
-    /// answered the request or commit that returns the turn.
+    /// The leader has delegated the write lock to its node, so this node executes its statements (<see cref="DelegatedLocks"/>). That ends
+    /// when the leader has answered the request or commit that returns the write lock.
     /// </summary>
-    public sealed record WithTurn(NodeId Leader, Term Term, int RequestCount, BorrowedTurn Turn) : OnLeader(Leader, Term, RequestCount);
+    public sealed record WithDelegatedLock(NodeId Leader, Term Term, int RequestCount, DelegatedLock Lock)
+        : OnLeader(Leader, Term, RequestCount);
 
-    /// <summary>The place that remains when the snapshot or the turn is given up.</summary>
+    /// <summary>The place that remains when the snapshot or the write lock is given up.</summary>
     public TransactionPlace WithoutResources() => this is OnLeader at ? new OnLeader(at.Leader, at.Term, at.RequestCount) : new Nowhere();
 }
 
@@ -76,7 +77,7 @@ internal sealed class Transaction(
     NodeAvailability availability,
     StatementStatistics statistics,
     LeaderConnection leaderCalls,
-    BorrowedTurns borrowed
+    DelegatedLocks delegatedLocks
 ) : IDisposable
 {
     /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
@@ -143,13 +144,14 @@ internal sealed class Transaction(
     internal Term? Term => (_place as OnLeader)?.Term;
 
     /// <summary>The memory that it keeps on this node, in bytes.</summary>
-    internal long MemoryBytes => _memory.Bytes + ((_place as WithTurn)?.Turn.MemoryBytes ?? 0);
+    internal long MemoryBytes => _memory.Bytes + ((_place as WithDelegatedLock)?.Lock.MemoryBytes ?? 0);
 
     /// <summary>
-    /// Begins the transaction: waits for its turn or takes a snapshot. A deferred transaction takes it at its first statement.
+    /// Begins the transaction: waits for the write lock or takes a snapshot. A deferred transaction takes it at its first statement.
     /// </summary>
     /// <param name="limit">Maximum time to wait.</param>
-    /// <param name="isStatementNext">Whether a statement follows at once. Then it waits for the turn, which saves a round trip.</param>
+    /// <param name="isStatementNext">Whether a statement follows at once. Then it waits for the write lock, which saves a round
+    /// trip.</param>
     /// <returns>Null, or why the transaction could not begin and has ended.</returns>
     public async Task<Failure?> BeginAsync(TimeSpan limit, bool isStatementNext, CancellationToken cancellationToken)
     {
@@ -245,12 +247,12 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>Reports a borrowed turn's activity to the leader, which sees no statements but enforces the time limits.</summary>
+    /// <summary>Reports a delegated lock's activity to the leader, which sees no statements but enforces the time limits.</summary>
     internal void ReportProgress()
     {
-        if (_place is WithTurn(var leader, var term, _, var turn) && turn.TakeProgress() is { } work)
+        if (_place is WithDelegatedLock(var leader, var term, _, var held) && held.TakeProgress() is { } work)
         {
-            leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true, Borrowed = work });
+            leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true, Delegated = work });
         }
     }
 
@@ -541,7 +543,7 @@ internal sealed class Transaction(
         Release(left, failure: null);
         if (to is not Committed && left is OnLeader leader)
         {
-            // This frees the turn at once. It cannot undo a commit that the leader has already proposed.
+            // This releases the write lock at once. It cannot undo a commit that the leader has already proposed.
             leaderCalls.Abandon(leader.Leader, new(leader.Term, id, int.MaxValue, 0, null, null));
         }
 
@@ -550,7 +552,7 @@ internal sealed class Transaction(
     }
 
     /// <summary>Changes the place, and releases the resources of the previous one.</summary>
-    /// <param name="failure">The leader's error for the request or commit that has returned the turn, or null.</param>
+    /// <param name="failure">The leader's error for the request or commit that has returned the write lock, or null.</param>
     /// <returns>False if another thread has ended the transaction. The resources of the new place are then released instead.</returns>
     private bool Relocate(TransactionPlace to, Failure? failure = null)
     {
@@ -575,9 +577,9 @@ internal sealed class Transaction(
             snapshot.Dispose();
             lease.Dispose();
         }
-        else if (place is WithTurn { Turn: var turn })
+        else if (place is WithDelegatedLock { Lock: var held })
         {
-            borrowed.End(turn, failure);
+            delegatedLocks.End(held, failure);
         }
     }
 
@@ -589,14 +591,14 @@ internal sealed class Transaction(
             Database = options.Database,
             IsTransaction = true,
             Interactive = new(id),
-            Borrowed = _place is WithTurn { Turn: var turn } ? borrowed.Return(turn) : null,
+            Delegated = _place is WithDelegatedLock { Lock: var held } ? delegatedLocks.Return(held) : null,
             IdempotencyKey = key,
             Caller = options.Caller,
         };
 
         // The leader compares the results, executes the statements again, and also records their changes.
         limit += options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
-        limit += commit.Borrowed?.CheckTime ?? TimeSpan.Zero;
+        limit += commit.Delegated?.CheckTime ?? TimeSpan.Zero;
         var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
         Relocate(_place.WithoutResources(), (result as WriteResult.NotDone)?.Failure);
 
@@ -745,25 +747,25 @@ internal sealed class Transaction(
                 };
                 switch (place)
                 {
-                    case WithTurn { Turn: var turn }:
+                    case WithDelegatedLock { Lock: var held }:
                         var begun = owner.Time.GetTimestamp();
-                        if (await borrowed.TryRunAsync(turn, request, cancellationToken) is { } outcome)
+                        if (await delegatedLocks.TryRunAsync(held, request, cancellationToken) is { } outcome)
                         {
                             _leaderTime += owner.Time.GetElapsedTime(begun);
                             return outcome;
                         }
 
                         var remainingMs = (int)deadline.Remaining.TotalMilliseconds;
-                        request = request with { RemainingMs = remainingMs, Borrowed = borrowed.Return(turn) };
+                        request = request with { RemainingMs = remainingMs, Delegated = delegatedLocks.Return(held) };
                         break;
-                    case OnLeader when start is not null && borrowed.ShouldBorrow(leader, start, statement):
-                        request = request with { Statement = null, Borrows = true };
+                    case OnLeader when start is not null && delegatedLocks.ShouldRequest(leader, start, statement):
+                        request = request with { Statement = null, RequestsLock = true };
                         break;
                 }
 
                 if (IsOver)
                 {
-                    // Its borrowed turn has ended with it, so the leader would execute this statement without the earlier ones.
+                    // Its delegated lock has ended with it, so the leader would execute this statement without the earlier ones.
                     return Over(Lost());
                 }
 
@@ -782,14 +784,14 @@ internal sealed class Transaction(
                     ForgetReads();
                 }
 
-                var borrowedTurn = reply?.Grant is { } grant ? borrowed.Begin(start!, grant) : null;
+                var delegatedLock = reply?.Grant is { } grant ? delegatedLocks.Begin(start!, grant) : null;
                 Relocate(
-                    borrowedTurn is null ? new OnLeader(leader, term, number) : new WithTurn(leader, term, number, borrowedTurn),
+                    delegatedLock is null ? new OnLeader(leader, term, number) : new WithDelegatedLock(leader, term, number, delegatedLock),
                     reply?.Failure
                 );
-                if (borrowedTurn is not null && statement is not null)
+                if (delegatedLock is not null && statement is not null)
                 {
-                    // The request has only asked for the turn, so the statement has not run yet.
+                    // The request has only asked for the write lock, so the statement has not run yet.
                     continue;
                 }
 

@@ -9,7 +9,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// Executes a statement of an interactive transaction with its permissions and limits, on the leader and during a borrowed turn alike. It
+/// Executes a statement of an interactive transaction with its permissions and limits, on the leader and with a delegated lock alike. It
 /// has no state. The caller has the database's lane.
 /// </summary>
 internal sealed class TransactionExecutor(
@@ -82,7 +82,7 @@ internal sealed class TransactionExecutor(
             Interruption = interruption,
         };
 
-        // The statements of a borrowed turn come first, because they count towards the size.
+        // The statements of a delegated lock come first, because they count towards the size.
         var outcome =
             content.HasUnchecked && databases.Check(start.Database, content, rights, limit) is { IsOver: true } lost ? lost
             : FindExcess(content, statement) is { } excess ? new(null, excess)

@@ -24,7 +24,7 @@ internal sealed class TransactionRegistry(
     NodeAvailability availability,
     StatementStatistics statistics,
     LeaderConnection leaderCalls,
-    BorrowedTurns borrowed,
+    DelegatedLocks delegatedLocks,
     NodeRuntime runtime
 )
 {
@@ -79,7 +79,7 @@ internal sealed class TransactionRegistry(
             availability,
             statistics,
             leaderCalls,
-            borrowed
+            delegatedLocks
         );
         _transactions.TryAdd(opened.Id, opened);
         return opened;
@@ -94,7 +94,7 @@ internal sealed class TransactionRegistry(
         }
     }
 
-    /// <summary>Rolls back a transaction that the leader has ended. With a borrowed turn, it would otherwise go on in vain.</summary>
+    /// <summary>Rolls back a transaction that the leader has ended. With a delegated lock, it would otherwise go on in vain.</summary>
     public void OnExpired(TransactionReply notice)
     {
         if (_transactions.TryGetValue(notice.Transaction, out var transaction) && transaction.Term == notice.Term)

@@ -75,10 +75,10 @@ internal sealed class DatabaseMoves(
     {
         // While this one has the write lock, no client's transaction has it: those that wait have done nothing, and can begin at the
         // target. If the lock is not available in time, the fence rolls back its owner, which is just as safe.
-        using var turn = transactions.Open(new() { Database = name, Mode = Data.Core.TransactionMode.Immediate }, out _);
-        if (turn is not null)
+        using var lockHolder = transactions.Open(new() { Database = name, Mode = Data.Core.TransactionMode.Immediate }, out _);
+        if (lockHolder is not null)
         {
-            _ = await turn.BeginAsync(requestTimeout, cancellationToken);
+            _ = await lockHolder.BeginAsync(requestTimeout, cancellationToken);
         }
 
         var fence = new MoveOperation(name, runtime.NewGuid(), MoveStep.Fence) { OtherCluster = target, Address = address };

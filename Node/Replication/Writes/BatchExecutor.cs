@@ -402,7 +402,7 @@ internal sealed class BatchExecutor(
         {
             Statements = content!.LoggedStatements,
             Interactive = content.Context,
-            Borrowed = null,
+            Delegated = null,
             WithoutForeignKeys = content.WithoutForeignKeys,
         };
         write = write with { Command = commit, Master = content.Master };

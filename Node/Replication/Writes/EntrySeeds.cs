@@ -15,7 +15,7 @@ internal sealed class EntrySeeds(NodeRuntime runtime)
 
     public ulong Next()
     {
-        using var turn = _lock.EnterScope();
+        using var held = _lock.EnterScope();
         if (_count == 0)
         {
             runtime.FillRandom(MemoryMarshal.AsBytes(_seeds.AsSpan()));

@@ -17,9 +17,9 @@ internal sealed record QueuedWrite(
 )
 {
     /// <summary>
-    /// If this is not a write but a place in the queue, the interactive transaction whose turn begins there; otherwise null.
+    /// If this is not a write but a place in the queue, the interactive transaction that gets the write lock there; otherwise null.
     /// </summary>
-    public LeaderTransaction? Turn { get; init; }
+    public LeaderTransaction? LockRequester { get; init; }
 
     /// <summary>For a commit: the master if a statement of the transaction was sent to it. Otherwise null.</summary>
     public int? Master { get; init; }

@@ -7,11 +7,11 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// The writes that the leader has received and not executed yet, and the interactive transactions that wait for their turn. Empty at other
-/// nodes. Thread safe.
-/// <para>Each lane has a queue, in order of arrival. A transaction's turn begins when all earlier writes to its database are executed.
-/// Until the turn ends, only its commit leaves the queue. So neither transactions nor writes overtake each other. Operations have no
-/// order.</para>
+/// The writes that the leader has received and not executed yet, and the interactive transactions that wait for the write lock. Empty at
+/// other nodes. Thread safe.
+/// <para>Each lane has a queue, in order of arrival. A transaction gets the write lock when all earlier writes to its database are
+/// executed. Until it releases the lock, only its commit leaves the queue. So neither transactions nor writes overtake each other.
+/// Operations have no order.</para>
 /// </summary>
 /// <param name="options">The limits.</param>
 /// <param name="time">The clock.</param>
@@ -23,7 +23,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
     private readonly Lock _lock = new();
 
-    // Only the lanes with a waiting write or a turn.
+    // Only the lanes with a waiting write or a lock holder.
     private readonly Dictionary<string, LaneQueue> _lanes = [];
 
     // The batches that are being executed, by lane.
@@ -46,14 +46,14 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>What waits in a lane.</summary>
-    /// <returns>The number of writes and turns; whether <see cref="Take"/> would take one; whether <see cref="BeginTurn"/> would begin one;
-    /// whether there are transactions.</returns>
-    public (int Count, bool IsReady, bool IsTurnNext, bool HasTransactions) LoadOf(string name)
+    /// <returns>The number of writes and lock requests; whether <see cref="Take"/> would take one; whether <see cref="GrantLock"/> would
+    /// grant one; whether there are transactions.</returns>
+    public (int Count, bool IsReady, bool IsLockRequestNext, bool HasTransactions) LoadOf(string name)
     {
         lock (_lock)
         {
             return _lanes.TryGetValue(name, out var lane)
-                ? (lane.Writes.Count, lane.Next is { Turn: null }, lane.Next?.Turn is not null, lane.HasTransactions)
+                ? (lane.Writes.Count, lane.Next is { LockRequester: null }, lane.Next?.LockRequester is not null, lane.HasTransactions)
                 : default;
         }
     }
@@ -82,7 +82,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 return;
             }
 
-            writes = [.. _lanes.Values.SelectMany(lane => lane.Writes).Where(w => w.Turn is null)];
+            writes = [.. _lanes.Values.SelectMany(lane => lane.Writes).Where(w => w.LockRequester is null)];
             (ended, _term) = (_term, term);
             _lanes.Clear();
             _duplicates.Clear();
@@ -164,8 +164,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         return true;
     }
 
-    /// <summary>Queues a transaction to wait for its turn, unless this node no longer leads its term.</summary>
-    public void AddTurn(LeaderTransaction transaction, Term term)
+    /// <summary>Queues a transaction to wait for the write lock, unless this node no longer leads its term.</summary>
+    public void RequestLock(LeaderTransaction transaction, Term term)
     {
         lock (_lock)
         {
@@ -178,25 +178,25 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 .Add(
                     new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0)
                     {
-                        Turn = transaction,
+                        LockRequester = transaction,
                         ArrivedAt = time.GetTimestamp(),
                     }
                 );
         }
     }
 
-    /// <summary>Begins the turn of a transaction, and returns it; null unless one is next in the lane.</summary>
-    public LeaderTransaction? BeginTurn(string name)
+    /// <summary>Grants the write lock to a transaction, and returns that transaction; null unless one is next in the lane.</summary>
+    public LeaderTransaction? GrantLock(string name)
     {
         lock (_lock)
         {
-            if (_lanes.GetValueOrDefault(name) is not { Next.Turn: { } transaction } lane)
+            if (_lanes.GetValueOrDefault(name) is not { Next.LockRequester: { } transaction } lane)
             {
                 return null;
             }
 
             lane.Remove(lane.Writes.First!);
-            return lane.Turn = transaction;
+            return lane.LockHolder = transaction;
         }
     }
 
@@ -223,7 +223,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             long bytes = 0;
             while (
                 operation is null
-                && lane.Next is { Turn: null } next
+                && lane.Next is { LockRequester: null } next
                 && taken.Count < options.BatchWritesMax
                 && (taken.Count == 0 || !(bytes + next.Bytes > options.BatchBytesMax || next.RunsAlone || taken[0].RunsAlone))
             )
@@ -260,7 +260,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             foreach (var name in _lanes.Keys.Union(_running.Keys))
             {
                 var blocker = FindBlocker(name);
-                writes.AddRange(WritesOf(name).Where(w => w is { Turn: null, Command.Operation: null }).Select(w => (w, blocker)));
+                writes.AddRange(WritesOf(name).Where(w => w is { LockRequester: null, Command.Operation: null }).Select(w => (w, blocker)));
             }
         }
 
@@ -305,7 +305,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             var write = _lanes
                 .Keys.Union(_running.Keys)
                 .SelectMany(WritesOf)
-                .FirstOrDefault(w => w is { Turn: null, Command.IsPlain: true } && ActivityId.Of(w.Command) == id);
+                .FirstOrDefault(w => w is { LockRequester: null, Command.IsPlain: true } && ActivityId.Of(w.Command) == id);
             if (write is null)
             {
                 return false;
@@ -335,21 +335,21 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 batch.Interrupt();
             }
 
-            return RefuseWhere((_, write) => write.Turn is null ? check(write.Command) : null);
+            return RefuseWhere((_, write) => write.LockRequester is null ? check(write.Command) : null);
         }
     }
 
-    /// <summary>Whether others wait for the end of a transaction's turn.</summary>
+    /// <summary>Whether others wait for the write lock that a transaction holds.</summary>
     public bool IsAwaited(LeaderTransaction transaction)
     {
         lock (_lock)
         {
-            return _lanes.GetValueOrDefault(transaction.Start.Database) is { Writes.Count: > 0 } lane && lane.Turn == transaction;
+            return _lanes.GetValueOrDefault(transaction.Start.Database) is { Writes.Count: > 0 } lane && lane.LockHolder == transaction;
         }
     }
 
-    /// <summary>Ends a transaction's turn or its wait for one.</summary>
-    public void EndTurn(LeaderTransaction transaction)
+    /// <summary>Releases a transaction's write lock, or ends its wait for it.</summary>
+    public void ReleaseLock(LeaderTransaction transaction)
     {
         lock (_lock)
         {
@@ -358,11 +358,11 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 return;
             }
 
-            if (lane.Turn == transaction)
+            if (lane.LockHolder == transaction)
             {
-                lane.Turn = null;
+                lane.LockHolder = null;
             }
-            else if (lane.Find(write => write.Turn == transaction) is { } node)
+            else if (lane.Find(write => write.LockRequester == transaction) is { } node)
             {
                 lane.Remove(node);
             }
@@ -474,7 +474,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
     private string? FindBlocker(string name) =>
         _running.GetValueOrDefault(name)?.Current is { } write ? ActivityId.Of(write)
-        : _lanes.GetValueOrDefault(name)?.Turn is { } turn ? ActivityId.OfTransaction(turn.Origin.Value, turn.Id)
+        : _lanes.GetValueOrDefault(name)?.LockHolder is { } holder ? ActivityId.OfTransaction(holder.Origin.Value, holder.Id)
         : null;
 
     private LaneQueue LaneOf(string name) => _lanes.GetValueOrDefault(name) ?? (_lanes[name] = new());
@@ -488,7 +488,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
     private void Retire(string name, LaneQueue lane)
     {
-        if (lane is { Writes.Count: 0, Turn: null })
+        if (lane is { Writes.Count: 0, LockHolder: null })
         {
             _lanes.Remove(name);
         }
@@ -498,37 +498,37 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     {
         private int _transactionCount;
 
-        /// <summary>The writes, and the places of transactions that wait for their turn.</summary>
+        /// <summary>The writes, and the places of transactions that wait for the write lock.</summary>
         public LinkedList<QueuedWrite> Writes { get; } = new();
 
-        /// <summary>The transaction that has the turn, or null.</summary>
-        public LeaderTransaction? Turn
+        /// <summary>The transaction that has the write lock, or null.</summary>
+        public LeaderTransaction? LockHolder
         {
             get;
             set => (field, ExpiredWait) = (value, default);
         }
 
-        /// <summary>The longest time that a write has waited in vain during the current turn.</summary>
+        /// <summary>The longest time that a write has waited in vain for the current lock holder.</summary>
         public TimeSpan ExpiredWait { get; private set; }
 
-        public bool HasTransactions => Turn is not null || _transactionCount > 0;
+        public bool HasTransactions => LockHolder is not null || _transactionCount > 0;
 
-        /// <summary>The first write or turn, unless it must wait for the end of a turn.</summary>
-        public QueuedWrite? Next => Writes.First?.Value is { } first && (Turn is null || EndsTurn(first)) ? first : null;
+        /// <summary>The first write or lock request, unless it must wait for the lock holder.</summary>
+        public QueuedWrite? Next => Writes.First?.Value is { } first && (LockHolder is null || ReleasesLock(first)) ? first : null;
 
-        public void NoteExpired(TimeSpan wait) => ExpiredWait = Turn is not null && wait > ExpiredWait ? wait : ExpiredWait;
+        public void NoteExpired(TimeSpan wait) => ExpiredWait = LockHolder is not null && wait > ExpiredWait ? wait : ExpiredWait;
 
         public void Add(QueuedWrite write)
         {
             _transactionCount += IsOfTransaction(write) ? 1 : 0;
-            _ = EndsTurn(write) ? Writes.AddFirst(write) : Writes.AddLast(write);
+            _ = ReleasesLock(write) ? Writes.AddFirst(write) : Writes.AddLast(write);
         }
 
         /// <summary>Adds a write at the front, but behind the commit that it must wait for.</summary>
         public void PutBack(QueuedWrite write)
         {
             _transactionCount += IsOfTransaction(write) ? 1 : 0;
-            _ = Writes.First is { } first && EndsTurn(first.Value) ? Writes.AddAfter(first, write) : Writes.AddFirst(write);
+            _ = Writes.First is { } first && ReleasesLock(first.Value) ? Writes.AddAfter(first, write) : Writes.AddFirst(write);
         }
 
         public void Remove(LinkedListNode<QueuedWrite> node)
@@ -548,8 +548,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             return node;
         }
 
-        private static bool IsOfTransaction(QueuedWrite write) => write.Turn is not null || write.Command.Interactive is not null;
+        private static bool IsOfTransaction(QueuedWrite write) => write.LockRequester is not null || write.Command.Interactive is not null;
 
-        private bool EndsTurn(QueuedWrite write) => Turn is not null && write.Command.Interactive?.Transaction == Turn.Id;
+        private bool ReleasesLock(QueuedWrite write) => LockHolder is not null && write.Command.Interactive?.Transaction == LockHolder.Id;
     }
 }

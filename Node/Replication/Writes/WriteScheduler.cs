@@ -150,7 +150,7 @@ internal sealed class WriteScheduler
     public void LeadershipChanged(Leadership leadership)
     {
         _queue.Lead(leadership.IsLeader ? leadership.Term : null);
-        using var turn = Enter();
+        using var held = Enter();
         if (!leadership.Leads(_leadership.Term))
         {
             _membership = null;
@@ -167,17 +167,17 @@ internal sealed class WriteScheduler
     {
         // Even a rejected write may have released others that waited for it.
         var refusal = _queue.Enqueue(write);
-        using var turn = Enter();
+        using var held = Enter();
         _lanes.Touch(_lanes[write.Command.Lane]);
         return refusal;
     }
 
-    /// <summary>An interactive transaction has begun to wait for its turn, has a request, or has ended.</summary>
+    /// <summary>An interactive transaction has begun to wait for the write lock, has a request, or has ended.</summary>
     /// <param name="database">Its database.</param>
     /// <param name="hasWork">Whether it needs <see cref="WriteStep.Transact"/>.</param>
     public void TransactionChanged(string database, bool hasWork)
     {
-        using var turn = Enter();
+        using var held = Enter();
         var lane = _lanes[database];
         lane.HasTransactionWork |= hasWork;
         _lanes.Touch(lane);
@@ -186,14 +186,14 @@ internal sealed class WriteScheduler
     /// <summary>The trial of an operation has succeeded, so the long write that it waits for is aborted.</summary>
     public void Approved(Operation operation)
     {
-        using var turn = Enter();
+        using var held = Enter();
         FindDoomed(operation)?.Abort();
     }
 
     /// <summary>The log is committed up to an entry. May answer clients on the calling thread, which saves them a thread switch.</summary>
     public void Committed(LogIndex index)
     {
-        using var turn = Enter();
+        using var held = Enter();
         _committed = LogIndex.Max(_committed, index);
     }
 
@@ -205,7 +205,7 @@ internal sealed class WriteScheduler
             return;
         }
 
-        using var turn = Enter();
+        using var held = Enter();
         foreach (var entry in entries)
         {
             if (_host.ScopeOf(entry) is { Lane: var name and not DatabaseName.Cluster } && _pending.HasWritesTo(name))
@@ -221,7 +221,7 @@ internal sealed class WriteScheduler
     /// <param name="index">Its position in the log; null if it was rejected.</param>
     public void Proposed(OpenEntry entry, LogIndex? index)
     {
-        using var turn = Enter();
+        using var held = Enter();
         entry.Place(index);
         if (index is null)
         {
@@ -236,14 +236,14 @@ internal sealed class WriteScheduler
     /// <inheritdoc cref="ProposedMembership" path="/param"/>
     public void Propose(Membership membership, Membership basis)
     {
-        using var turn = Enter();
+        using var held = Enter();
         _membership = new(membership, basis);
     }
 
     /// <summary>A snapshot has arrived.</summary>
     public void Install(ReceivedSnapshot snapshot)
     {
-        using var turn = Enter();
+        using var held = Enter();
         (_snapshot, _isSnapshotVoid) = (snapshot, false);
         _lanes.TouchAll();
         Interrupt(_ => IsInstalling && IsNeeded(snapshot));
@@ -252,7 +252,7 @@ internal sealed class WriteScheduler
     /// <summary>The leader lacks this node's next entries, so a database's copy that waits for them is rejected.</summary>
     public void LacksEntries()
     {
-        using var turn = Enter();
+        using var held = Enter();
         _isSnapshotVoid = _snapshot is { IsOfCluster: false } snapshot && snapshot.Index > _committed;
     }
 
@@ -268,7 +268,7 @@ internal sealed class WriteScheduler
     /// <summary>Discards a bad file as soon as possible; with the cluster's, all of them. Ignored while there are none.</summary>
     public void Repair(RepairRequest request)
     {
-        using var turn = Enter();
+        using var held = Enter();
         if (request.Database == DatabaseName.Cluster)
         {
             _repair ??= request;
@@ -286,7 +286,7 @@ internal sealed class WriteScheduler
     /// <summary>Applies a divergent entry with the effect that it has on this node. Ignored if no lane is waiting at it.</summary>
     public void Overrule(LogIndex index)
     {
-        using var turn = Enter();
+        using var held = Enter();
         foreach (var lane in _lanes.All.Where(lane => lane.HasDiverged && lane.Backlog.Peek().Index == index))
         {
             lane.MayOverrule = true;
@@ -297,14 +297,14 @@ internal sealed class WriteScheduler
     /// <summary>Has the recorded effect of an entry win a tie. A later call may displace this one, so the caller repeats it.</summary>
     public void Uphold(LogIndex index)
     {
-        using var turn = Enter();
+        using var held = Enter();
         _upheld = _lanes.Cluster.Worker?.Step is WriteStep.Uphold ? null : index;
     }
 
     /// <summary>Has databases release their unused space soon, even if they were not changed.</summary>
     public void Compact(IEnumerable<string> databases)
     {
-        using var turn = Enter();
+        using var held = Enter();
         foreach (var name in databases)
         {
             _lanes[name].CompactAt ??= _time.DeadlineAfter(TimeSpan.Zero);
@@ -314,7 +314,7 @@ internal sealed class WriteScheduler
     /// <summary>Acknowledges no more entries, and ends the workers as soon as the acknowledged ones are in the files.</summary>
     public void Stop()
     {
-        using var turn = Enter();
+        using var held = Enter();
         _isStopping = true;
         Interrupt(_ => true);
         _workers.WakeAll();
@@ -427,7 +427,7 @@ internal sealed class WriteScheduler
     /// <summary>A worker's next step. Its last one must be complete.</summary>
     public WriteStep Next(Worker worker)
     {
-        using var turn = Enter();
+        using var held = Enter();
         var own = End(worker);
         Dispatch();
 
@@ -453,7 +453,7 @@ internal sealed class WriteScheduler
     /// <summary>A step has executed an entry. It must not be proposed before this call. May answer its clients.</summary>
     public void Opened(Worker worker, OpenEntry entry)
     {
-        using var turn = Enter();
+        using var held = Enter();
         var lane = Held(worker, entry.Scope.Lane);
         Invariant.Check(lane.Open is null, "at most one entry of a lane is open");
         lane.Open = entry;
@@ -491,7 +491,7 @@ internal sealed class WriteScheduler
     /// before that one, because the voters must compare it on top of them.</returns>
     public bool Mismatched(Worker worker, LogIndex index)
     {
-        using var turn = Enter();
+        using var held = Enter();
         var lane = Held(worker, worker.Step is WriteStep.Overrule(_, var entry) ? entry.Scope.Lane : worker.Step!.Scope!.Lane);
         Discard(lane);
         (lane.AloneUpTo, lane.MayOverrule) = (index, false);
@@ -549,7 +549,7 @@ internal sealed class WriteScheduler
     /// <param name="known">The last entry that any of them has. Reads wait until all have it, because clients may know it.</param>
     public void Restart(LogIndex index, LogIndex known)
     {
-        using var turn = Enter();
+        using var held = Enter();
         (_hasContent, _repair, _historyDue, _committed) = (true, null, index, LogIndex.Max(_committed, index));
         _position.Acknowledge(null, known);
         _lanes.Restart(index, _log.TermAt(index));
@@ -559,7 +559,7 @@ internal sealed class WriteScheduler
     /// <summary>The query history has all entries up to this one.</summary>
     public void Recorded(Worker worker, LogIndex index)
     {
-        using var turn = Enter();
+        using var held = Enter();
         NoteChanged(Held(worker, _lanes.History.Name));
         _lanes.Recorded = index;
     }
@@ -567,7 +567,7 @@ internal sealed class WriteScheduler
     /// <summary>A bug keeps the query history from recording its next entries. The log keeps them for the node's next start.</summary>
     public void StopHistory()
     {
-        using var turn = Enter();
+        using var held = Enter();
         _isHistoryStopped = true;
     }
 
@@ -577,7 +577,7 @@ internal sealed class WriteScheduler
     /// </summary>
     public void Postpone(Worker worker)
     {
-        using var turn = Enter();
+        using var held = Enter();
         Held(worker, worker.Step!.Scope!.Lane).PostponedAt = _time.GetTimestamp();
     }
 
@@ -586,7 +586,7 @@ internal sealed class WriteScheduler
     /// <param name="isBusy">Whether it found something to do.</param>
     public void Compacted(Worker worker, bool isBusy)
     {
-        using var turn = Enter();
+        using var held = Enter();
         Held(worker, worker.Step!.Scope!.Lane).CompactAt = isBusy ? _time.DeadlineAfter(_compactionPause) : null;
     }
 
@@ -787,7 +787,7 @@ internal sealed class WriteScheduler
 
         if (lane.Open is { } open)
         {
-            isWaiting = open.AllowsStatements && (lane.HasTransactionWork || _queue.LoadOf(lane.Name).IsTurnNext);
+            isWaiting = open.AllowsStatements && (lane.HasTransactionWork || _queue.LoadOf(lane.Name).IsLockRequestNext);
             return Close(lane, open) ?? (isWaiting && mayExecute && !IsClosing ? new WriteStep.Transact(lane.Scope, open) : null);
         }
 
@@ -823,7 +823,7 @@ internal sealed class WriteScheduler
         }
 
         var load = lane == _lanes.Cluster ? default : _queue.LoadOf(lane.Name);
-        hasStatements |= load.IsTurnNext;
+        hasStatements |= load.IsLockRequestNext;
         isWaiting = load.IsReady || hasStatements;
         if (!isWaiting || !mayExecute)
         {
@@ -1122,7 +1122,7 @@ internal sealed class WriteScheduler
 
     private void Reconsider() => Enter().Dispose();
 
-    private Turn Enter()
+    private LockScope Enter()
     {
         _lock.Enter();
         return new(this);
@@ -1158,7 +1158,7 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>Holds the lock during an event.</summary>
-    private readonly ref struct Turn(WriteScheduler scheduler) : IDisposable
+    private readonly ref struct LockScope(WriteScheduler scheduler) : IDisposable
     {
         public void Dispose() => scheduler.Exit();
     }

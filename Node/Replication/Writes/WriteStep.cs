@@ -16,7 +16,7 @@ internal abstract record WriteStep(EntryScope? Scope)
     }
 
     /// <summary>
-    /// Execute the waiting statements of a database's interactive transactions, begin a turn, or undo one that has ended.
+    /// Execute the waiting statements of a database's interactive transactions, grant the write lock, or undo a transaction that has ended.
     /// </summary>
     /// <param name="Entry">The lane's open entry, which <see cref="OpenEntry.AllowsStatements"/>; null if it has none.</param>
     public sealed record Transact(EntryScope Scope, OpenEntry? Entry = null) : WriteStep(Scope);

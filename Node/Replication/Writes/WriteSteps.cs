@@ -15,7 +15,7 @@ internal sealed class WriteSteps(
     DatabaseSet databases,
     WriteScheduler scheduler,
     LeaderTransactions transactions,
-    BorrowedTurns borrowed,
+    DelegatedLocks delegatedLocks,
     BatchExecutor batches,
     EntryApplier entries,
     DivergentEntries divergent,
@@ -114,7 +114,7 @@ internal sealed class WriteSteps(
                 batches.Execute(worker, execute);
                 break;
             case WriteStep.Transact(var scope, var open):
-                borrowed.Run(scope!.Lane, open, worker.Interruption);
+                delegatedLocks.Run(scope!.Lane, open, worker.Interruption);
                 transactions.Run(scope.Lane, open, worker.Interruption);
                 break;
             case WriteStep.Form(var term):

@@ -118,7 +118,7 @@ internal abstract class Workload(RandomCluster cluster)
     {
         Task<bool>? ending = null;
 
-        // With the turn, it must soon make way for other writers.
+        // With the write lock, it must soon make way for other writers.
         options = Random.Pick(
             options with
             {

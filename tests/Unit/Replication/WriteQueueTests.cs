@@ -143,12 +143,12 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
-    public void The_byte_limit_includes_the_statements_of_a_lent_turn()
+    public void The_byte_limit_includes_the_statements_of_a_delegated_lock()
     {
         var (queue, commit) = (Create(new() { PendingBytesMax = 10_000 }), Write(0));
-        BorrowedWork work = new([new(TestDatabase.Sql(new string(' ', 50_000)), Digest: 0)], SpentMs: 0, Master: null);
+        DelegatedWork work = new([new(TestDatabase.Sql(new string(' ', 50_000)), Digest: 0)], SpentMs: 0, Master: null);
 
-        queue.Enqueue(commit with { Command = commit.Command with { Borrowed = work } }).Should().BeNull();
+        queue.Enqueue(commit with { Command = commit.Command with { Delegated = work } }).Should().BeNull();
 
         queue.Enqueue(Write(1)).Should().Match<Failure>(failure => failure != null && failure.Code == FailureCode.Overloaded);
     }
@@ -175,24 +175,24 @@ public sealed class WriteQueueTests
         var first = Transaction("main");
         var second = Transaction("main");
         queue.Enqueue(Write(1));
-        queue.AddTurn(first, _term);
+        queue.RequestLock(first, _term);
         queue.Enqueue(Write(1));
-        queue.AddTurn(second, _term);
+        queue.RequestLock(second, _term);
         queue.Enqueue(Write(1));
         queue.Enqueue(Write(1, "other"));
-        Take(queue).Should().Equal([1], "its turn comes when what was before it is done");
-        var begun = queue.BeginTurn("main");
+        Take(queue).Should().Equal([1], "it gets the write lock when what was before it is done");
+        var begun = queue.GrantLock("main");
         begun.Should().Be(first);
         Take(queue, "other").Should().Equal([4], "other databases do not wait");
         queue.LoadOf("main").Should().Be((3, false, false, true));
         var commit = Write(1);
         queue.Enqueue(commit with { Command = commit.Command with { Interactive = new(first.Id) } });
         Take(queue).Should().Equal([5], "the commit is its own");
-        queue.EndTurn(first);
+        queue.ReleaseLock(first);
         Take(queue).Should().Equal([2], "it came before the second");
-        begun = queue.BeginTurn("main");
+        begun = queue.GrantLock("main");
         begun.Should().Be(second);
-        queue.EndTurn(second);
+        queue.ReleaseLock(second);
         Take(queue).Should().Equal(3);
         queue.Size.Should().Be((0, 0L));
     }
@@ -202,10 +202,10 @@ public sealed class WriteQueueTests
     {
         var queue = Create(new());
         var aside = Write(1) with { RemainingMs = 0 };
-        queue.AddTurn(Transaction("main"), _term);
+        queue.RequestLock(Transaction("main"), _term);
         queue.Enqueue(aside);
         queue.Enqueue(Write(1));
-        queue.BeginTurn("main").Should().NotBeNull();
+        queue.GrantLock("main").Should().NotBeNull();
         queue.Enqueue(Write(1, "other") with { RemainingMs = 0 });
 
         var refused = queue.RefuseExpired((_, blocker) => new(FailureCode.Timeout, $"{blocker?.StartsWith('t') == true}"));
@@ -234,11 +234,11 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
-    public void Transactions_of_another_term_get_no_turn()
+    public void Transactions_of_another_term_get_no_write_lock()
     {
         var queue = Create(new());
-        queue.AddTurn(Transaction("main"), _term.Next);
-        var begun = queue.BeginTurn("main");
+        queue.RequestLock(Transaction("main"), _term.Next);
+        var begun = queue.GrantLock("main");
         begun.Should().BeNull();
         queue.LoadOf("main").IsReady.Should().BeFalse();
     }

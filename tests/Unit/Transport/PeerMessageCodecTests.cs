@@ -33,16 +33,16 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
-    public void Messages_of_a_lent_turn_have_their_own_kinds()
+    public void Messages_of_a_delegated_lock_have_their_own_kinds()
     {
         var (random, id) = (new RandomCommands(8), Guid.AllBitsSet);
-        var work = new BorrowedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: 2);
+        var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: 2);
         PeerMessage[] messages =
         [
-            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, default, null), null) { Borrows = true },
+            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, default, null), null) { RequestsLock = true },
             new TransactionReply(new(1), id, 1, IsOver: false, null, null) { Grant = new(new(5), new(id, 6, ulong.MaxValue)) },
-            new TransactionRequest(new(1), id, 2, 100, null, work.Statements[0].Statement) { Borrowed = work },
-            new ForwardedWrite(new(1), 1, 100, 0, new() { Interactive = new(id), Borrowed = work with { Master = null } }),
+            new TransactionRequest(new(1), id, 2, 100, null, work.Statements[0].Statement) { Delegated = work },
+            new ForwardedWrite(new(1), 1, 100, 0, new() { Interactive = new(id), Delegated = work with { Master = null } }),
         ];
 
         messages.Select(message => (int)Encode([message])[0]).Should().Equal(43, 44, 43, 42);

@@ -64,10 +64,10 @@ public sealed class BackupBucketTests : IAsyncLifetime
         using BackupBucket first = Open("node-1"),
             second = Open("node-2");
 
-        var turn = await first.TryEnterAsync(CancellationToken.None);
-        turn.Should().NotBeNull();
+        var targetLock = await first.TryEnterAsync(CancellationToken.None);
+        targetLock.Should().NotBeNull();
         (await second.TryEnterAsync(CancellationToken.None)).Should().BeNull();
-        await turn!.DisposeAsync();
+        await targetLock!.DisposeAsync();
 
         await using var next = await second.TryEnterAsync(CancellationToken.None);
         next.Should().NotBeNull();
@@ -86,8 +86,8 @@ public sealed class BackupBucketTests : IAsyncLifetime
         (await share.Should().ThrowAsync<ObjectStoreException>()).WithMessage(
             "*does not support conditional writes*and node-1 already uses it*"
         );
-        await using var turn = await first.TryEnterAsync(CancellationToken.None);
-        turn.Should().NotBeNull();
+        await using var targetLock = await first.TryEnterAsync(CancellationToken.None);
+        targetLock.Should().NotBeNull();
     }
 
     [Fact]

@@ -61,7 +61,7 @@ public sealed class ConcurrentTransactionTests(SharedNode shared) : IClassFixtur
     }
 
     [Fact]
-    public async Task The_helper_repeats_conflicts_and_then_takes_the_turn()
+    public async Task The_helper_repeats_conflicts_and_then_takes_the_write_lock()
     {
         var attemptCount = 0;
 

@@ -34,7 +34,7 @@ public sealed class LongTransactionTests(SharedCluster shared) : IClassFixture<S
         await Task.Run(Leak);
 
         var waiting = other.ExecuteAsync("INSERT INTO t VALUES ('waited')");
-        await Wait.UntilAsync("the writer has its turn", () =>
+        await Wait.UntilAsync("the writer has the write lock", () =>
         {
             GC.Collect();
             return Task.WhenAny(waiting, Task.Delay(1000)).ContinueWith(_ => waiting.IsCompleted, TaskScheduler.Default);

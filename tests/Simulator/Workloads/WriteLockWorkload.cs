@@ -12,12 +12,12 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Transactions that have the turn, which most nodes borrow (ADR 53). Some lose it without a notice, some return it early, and some reach
-/// the leader with a wrong result. Each must see one state, and commit exactly what its client has seen.
+/// Transactions that have the write lock, which the leader delegates to most nodes (ADR 53). Some lose it without a notice, some return it
+/// early, and some reach the leader with a wrong result. Each must see one state, and commit exactly what its client has seen.
 /// </summary>
-internal sealed class TurnWorkload(RandomCluster cluster) : Workload(cluster)
+internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluster)
 {
-    private const string Count = "SELECT count(*) FROM turns";
+    private const string Count = "SELECT count(*) FROM locked";
 
     private readonly string _database = cluster.Random.Pick(RandomCluster.Databases);
     private readonly List<(long Value, Outcome Outcome)> _inserts = [];
@@ -27,9 +27,9 @@ internal sealed class TurnWorkload(RandomCluster cluster) : Workload(cluster)
 
     public override IReadOnlyList<string> Databases => [_database];
 
-    public override IReadOnlyList<string> Schema => ["CREATE TABLE turns(value INTEGER NOT NULL)"];
+    public override IReadOnlyList<string> Schema => ["CREATE TABLE locked(value INTEGER NOT NULL)"];
 
-    private WriteCommand OtherWrite => RandomCluster.Write(_database, "INSERT INTO turns VALUES (0)");
+    private WriteCommand OtherWrite => RandomCluster.Write(_database, "INSERT INTO locked VALUES (0)");
 
     public override IEnumerable<Task> Start(CancellationToken stop)
     {
@@ -39,23 +39,24 @@ internal sealed class TurnWorkload(RandomCluster cluster) : Workload(cluster)
 
     public override async Task CheckAsync()
     {
-        var found = (await Cluster.QueryUntilDoneAsync(_database, "SELECT value FROM turns")).Rows.Rows.ToLookup(row => row[0].Integer);
-        _inserts.ForEach(insert => RequireCount(insert.Outcome, found[insert.Value].Count(), $"the turn with {insert.Value}"));
+        var found = (await Cluster.QueryUntilDoneAsync(_database, "SELECT value FROM locked")).Rows.Rows.ToLookup(row => row[0].Integer);
+        _inserts.ForEach(insert => RequireCount(insert.Outcome, found[insert.Value].Count(), $"the transaction with {insert.Value}"));
     }
 
     private void OnSending(Letter letter)
     {
         var (id, work) = letter.Message switch
         {
-            ForwardedWrite { Command: { Interactive: { } context } commit } => (context.Transaction, commit.Borrowed),
-            TransactionRequest request => (request.Transaction, request.Borrowed),
+            ForwardedWrite { Command: { Interactive: { } context } commit } => (context.Transaction, commit.Delegated),
+            TransactionRequest request => (request.Transaction, request.Delegated),
             _ => default,
         };
         if (work?.Statements is List<SeenResult> { Count: > 0 } seen)
         {
-            Cluster.Count($"lent turn, returned with a {(letter.Message is ForwardedWrite ? "commit" : "statement")}");
+            Cluster.Count($"delegated lock, returned with a {(letter.Message is ForwardedWrite ? "commit" : "statement")}");
 
-            // This is how a file that silently differs looks to the leader. A changed file is usually repaired before it gets a turn.
+            // This is how a file that silently differs looks to the leader. A changed file is usually repaired before its node gets a write
+            // lock.
             if (_falsified.TryGetValue(id, out var isFalsified) && !isFalsified)
             {
                 (seen[^1], _falsified[id]) = (seen[^1] with { Digest = 0 }, true);
@@ -78,7 +79,7 @@ internal sealed class TurnWorkload(RandomCluster cluster) : Workload(cluster)
         });
         await missed;
         var failure = (result as WriteResult.NotDone)?.Failure;
-        Cluster.Judge(process, $"turn that has seen {string.Join(", ", seen)}", failure, TransactionErrors);
+        Cluster.Judge(process, $"lock holder that has seen {string.Join(", ", seen)}", failure, TransactionErrors);
         if (result is null)
         {
             // A killed process may have read files that no longer count.
@@ -86,16 +87,21 @@ internal sealed class TurnWorkload(RandomCluster cluster) : Workload(cluster)
         }
 
         _falsified.Remove(id, out var isFalsified);
-        Require(!isFalsified || failure is not null, "A turn with a wrong result was committed.");
-        Require(isFalsified || failure != TransactionJournal.Differs, $"A turn on node {process.Id} has seen other data than the leader.");
-        Require(seen is not [_, var first, var second, ..] || first == second, $"A turn on node {process.Id} has seen two states.");
+        Require(!isFalsified || failure is not null, "A transaction with a wrong result was committed.");
+        Require(
+            isFalsified || failure != TransactionJournal.Differs,
+            $"A transaction on node {process.Id} has seen other data than the leader."
+        );
+        Require(seen is not [_, var first, var second, ..] || first == second, $"A transaction on node {process.Id} has seen two states.");
         _inserts.AddRange(seen.Skip(3).Select(value => (value, OutcomeOf(result))));
     }
 
-    /// <summary>Writes just before a turn. The entry is open at the grant or just committed, and reaches the borrower late.</summary>
-    private async Task WriteUnseenAsync(SimulatedProcess borrower)
+    /// <summary>
+    /// Writes just before a transaction. The entry is open at the grant or just committed, and reaches the lock holder late.
+    /// </summary>
+    private async Task WriteUnseenAsync(SimulatedProcess holder)
     {
-        var loss = Cluster.Network.Drop(letter => letter.To == borrower.Id && letter.Raft is AppendEntries { Entries.Count: > 0 });
+        var loss = Cluster.Network.Drop(letter => letter.To == holder.Id && letter.Raft is AppendEntries { Entries.Count: > 0 });
         Cluster.Loop.Schedule(TimeSpan.FromMilliseconds(15), loss.Remove);
         await SendAsync(OtherWrite);
     }
@@ -127,14 +133,14 @@ internal sealed class TurnWorkload(RandomCluster cluster) : Workload(cluster)
             _falsified[transaction.Id] = false;
         }
 
-        // The first statement takes the turn of a deferred transaction, and its result does not depend on the data.
+        // The first statement takes the write lock for a deferred transaction, and its result does not depend on the data.
         var failure = await transaction.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default)
-            ?? await ExecuteAsync("DELETE FROM turns WHERE 0")
+            ?? await ExecuteAsync("DELETE FROM locked WHERE 0")
             ?? await ExecuteAsync(Count);
 
-        // A write that waits ends the turn after its duration, and then changes this node's file.
+        // A write that waits ends the transaction after its duration, and then changes this node's file.
         await (Random.Next(4) == 0 ? node.Writes.WriteAsync(OtherWrite, limit, null, default) : Cluster.PauseAsync(Random.Pick(0, 0.05)));
-        failure ??= await ExecuteAsync(Count) ?? await ExecuteAsync("INSERT INTO turns VALUES (random()) RETURNING value");
+        failure ??= await ExecuteAsync(Count) ?? await ExecuteAsync("INSERT INTO locked VALUES (random()) RETURNING value");
         if (Random.Next(4) == 0)
         {
             failure ??= (await transaction.RunAsync(RandomCluster.Sql("PRAGMA user_version"), limit, default)).Failure;

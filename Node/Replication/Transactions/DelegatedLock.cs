@@ -7,10 +7,12 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>A turn that the leader has lent to this node, and what the client has seen during it (docs/adr/0053). Thread safe.</summary>
+/// <summary>
+/// A write lock that the leader has delegated to this node, and what the client has seen with it (docs/adr/0053). Thread safe.
+/// </summary>
 /// <param name="memory">Counts the statements until the leader has them.</param>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
-internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, MemoryReservation memory)
+internal sealed class DelegatedLock(TransactionStart start, LockGrant grant, MemoryReservation memory)
 {
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _interruption = new();
@@ -38,7 +40,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
 
     public TransactionStart Start => start;
 
-    /// <inheritdoc cref="TurnGrant.Position"/>
+    /// <inheritdoc cref="LockGrant.Position"/>
     public LogIndex Position => grant.Position;
 
     /// <summary>Only the lane changes it. It may have one statement more than the client has seen.</summary>
@@ -49,7 +51,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
 
     public long MemoryBytes => memory.Bytes;
 
-    /// <summary>Begins a request. False if the turn has ended, has taken too long, or cannot keep that many more bytes.</summary>
+    /// <summary>Begins a request. False if the write lock has ended, has taken too long, or cannot keep that many more bytes.</summary>
     public bool TryBegin(long bytes, long bytesMax, TimeSpan spentMax)
     {
         lock (_lock)
@@ -62,7 +64,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
         }
     }
 
-    /// <summary>Ends a request. False if the turn has ended meanwhile, so that the client must not get the answer.</summary>
+    /// <summary>Ends a request. False if the write lock has ended meanwhile, so that the client must not get the answer.</summary>
     /// <param name="seen">The answer; null for a description.</param>
     /// <param name="time">How long the lane has executed it.</param>
     public bool TryAnswer(SeenResult? seen, TimeSpan time)
@@ -80,7 +82,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
     }
 
     /// <summary>The work without its statements, if the client was active since the last call; otherwise null.</summary>
-    public BorrowedWork? TakeProgress()
+    public DelegatedWork? TakeProgress()
     {
         lock (_lock)
         {
@@ -90,7 +92,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
     }
 
     /// <summary>Stops the running statement, and returns all earlier ones for the leader.</summary>
-    public BorrowedWork Return()
+    public DelegatedWork Return()
     {
         _interruption.Cancel();
         lock (_lock)
@@ -111,7 +113,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
         }
     }
 
-    /// <returns>False if the turn has ended, which another thread may cause at any time.</returns>
+    /// <returns>False if the write lock has ended, which another thread may cause at any time.</returns>
     private bool Move(Stage next)
     {
         if (_stage == Stage.Ended)
@@ -119,7 +121,7 @@ internal sealed class BorrowedTurn(TransactionStart start, TurnGrant grant, Memo
             return false;
         }
 
-        Invariant.Check(next > _stage || (_stage, next) is (Stage.Running, Stage.Idle), "a borrowed turn is returned once, and for good");
+        Invariant.Check(next > _stage || (_stage, next) is (Stage.Running, Stage.Idle), "a delegated lock is returned once, and for good");
         _stage = next;
         return true;
     }

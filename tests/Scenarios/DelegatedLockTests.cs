@@ -11,8 +11,8 @@ using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>The leader lends the turn of a transaction to its client's node (ADR 53).</summary>
-public sealed class LentTurnTests
+/// <summary>The leader delegates the write lock of a transaction to its client's node (ADR 53).</summary>
+public sealed class DelegatedLockTests
 {
     private const string Insert = "INSERT INTO w(token) VALUES ('a')";
     private const string Count = "SELECT count(*) FROM w";
@@ -64,7 +64,7 @@ public sealed class LentTurnTests
     }
 
     [Scenario]
-    public async Task Turn_is_lent_while_the_upgrade_is_postponed()
+    public async Task Lock_is_delegated_while_the_upgrade_is_postponed()
     {
         var maintenance = ScenarioCluster.Options.Maintenance with { PostponesUpgrade = true };
         await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Maintenance = maintenance });
@@ -77,7 +77,7 @@ public sealed class LentTurnTests
 
     [Scenario]
     [Trait("Suite", "extended")]
-    public async Task Turn_is_returned_before_its_check_would_take_long()
+    public async Task Lock_is_returned_before_its_check_would_take_long()
     {
         const string Slow = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 20000) SELECT count(*) FROM c";
         await using var cluster = await ScenarioCluster.StartAsync();
@@ -137,7 +137,7 @@ public sealed class LentTurnTests
         held.Release();
         Done(await transaction.CommitAsync(_limit, default));
         (await BeginAsync(cluster[1], _immediate, "SELECT 'next'")).Dispose();
-        SentStatements(cluster).Should().Contain("SELECT 'next'", "a node that lags would keep each turn idle");
+        SentStatements(cluster).Should().Contain("SELECT 'next'", "a node that lags would keep each write lock idle");
         await cluster.CheckAsync();
     }
 
@@ -253,7 +253,7 @@ public sealed class LentTurnTests
     [ScenarioTheory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Commit_after_a_lost_turn_fails_with_the_reason(bool isNoticeLost)
+    public async Task Commit_after_a_lost_lock_fails_with_the_reason(bool isNoticeLost)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         cluster.Network.Drop(letter => isNoticeLost && IsNotice(letter));
@@ -299,7 +299,7 @@ public sealed class LentTurnTests
     }
 
     [Scenario]
-    public async Task Leader_refuses_a_token_whose_revocation_the_borrower_has_missed()
+    public async Task Leader_refuses_a_token_whose_revocation_the_lock_holder_has_missed()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         foreach (var (name, role) in new[] { ("admin", TokenRole.Admin), ("app", TokenRole.Write) })
@@ -319,7 +319,7 @@ public sealed class LentTurnTests
     }
 
     [Scenario]
-    public async Task Operator_cancels_a_statement_on_the_borrower()
+    public async Task Operator_cancels_a_statement_on_the_lock_holder()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         using var transaction = await BeginAsync(cluster[1], _immediate, Insert);
@@ -335,7 +335,7 @@ public sealed class LentTurnTests
     }
 
     [Scenario]
-    public async Task Borrower_that_becomes_the_leader_keeps_nothing_of_its_turn()
+    public async Task Lock_holder_that_becomes_the_leader_keeps_nothing_of_its_transaction()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         using var old = await BeginAsync(cluster[1], _immediate, Insert);

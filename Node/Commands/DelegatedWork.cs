@@ -1,10 +1,10 @@
 namespace DistDb.Node.Commands;
 
-/// <summary>What a client's node has executed during a turn that the leader has lent to it (docs/adr/0053).</summary>
+/// <summary>What a client's node has executed with a write lock that the leader has delegated to it (docs/adr/0053).</summary>
 /// <param name="Statements">All statements that the client has an answer to, in order, including reads and errors.</param>
 /// <param name="SpentMs">The time that they have taken, in milliseconds.</param>
 /// <param name="Master">The master if the client has sent one of them to it; otherwise null.</param>
-internal sealed record BorrowedWork(IReadOnlyList<SeenResult> Statements, int SpentMs, int? Master)
+internal sealed record DelegatedWork(IReadOnlyList<SeenResult> Statements, int SpentMs, int? Master)
 {
     /// <summary>The approximate size of the statements.</summary>
     public long Bytes { get; } = Statements.Sum(seen => WriteSize.Of([seen.Statement]));

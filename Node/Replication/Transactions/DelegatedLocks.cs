@@ -14,11 +14,11 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// Executes the statements of this node's clients while the leader lends it their turn (docs/adr/0053). They run in their database's lane,
-/// in a savepoint that is always rolled back. This node answers only with results and errors that follow from the data. In every other case
-/// the transaction returns the turn, and the leader decides. Thread safe.
+/// Executes the statements of this node's clients while the leader delegates the write lock to it (docs/adr/0053). They run in their
+/// database's lane, in a savepoint that is always rolled back. This node answers only with results and errors that follow from the data. In
+/// every other case the transaction returns the write lock, and the leader decides. Thread safe.
 /// </summary>
-internal sealed class BorrowedTurns(
+internal sealed class DelegatedLocks(
     NodeId self,
     DatabaseSet databases,
     TransactionExecutor executor,
@@ -32,21 +32,23 @@ internal sealed class BorrowedTurns(
 )
 {
     /// <summary>
-    /// A turn is returned when its statements have taken this many times the limit of one, at most a second. The leader checks them in one
+    /// A lock is returned when its statements have taken this many times the limit of one, at most a second. The leader checks them in one
     /// step, which neither other writers nor an operator can end, and which must fit into the time of one request.
     /// </summary>
     private const int SpentFactor = 4;
 
-    /// <summary>How long a database's turns are not borrowed after this node was late. Otherwise it would keep each turn idle.</summary>
+    /// <summary>How long this node requests no lock of a database after it was late. Otherwise it would hold each lock in vain.</summary>
     private static readonly TimeSpan _latePause = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long this node may need for the entries before the turn. All writers of the database wait meanwhile.</summary>
+    /// <summary>How long this node may need for the entries before the grant. All writers of the database wait meanwhile.</summary>
     private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(50);
 
     /// <summary>The leader executes each statement once more to check it. For a slower one, that costs more than a round trip.</summary>
     private static readonly TimeSpan _statementMax = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long a database's turns are not borrowed after a wrong result, so that the client's next attempt succeeds.</summary>
+    /// <summary>
+    /// How long this node requests no lock of a database after a wrong result, so that the client's next attempt succeeds.
+    /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
 
     /// <summary>Parts of the names that show a file or a connection, such as root pages, which differ between sound replicas.</summary>
@@ -62,8 +64,10 @@ internal sealed class BorrowedTurns(
     private readonly List<Call> _calls = [];
     private readonly HashSet<string> _abandoned = [];
 
-    /// <summary>Whether a transaction's first request should ask for the turn instead of carrying its statement, if it has one.</summary>
-    public bool ShouldBorrow(NodeId leader, TransactionStart start, Statement? statement) =>
+    /// <summary>
+    /// Whether a transaction's first request should ask for the write lock instead of carrying its statement, if it has one.
+    /// </summary>
+    public bool ShouldRequest(NodeId leader, TransactionStart start, Statement? statement) =>
         leader != self
         && (
             !start.Rules.IsConcurrent
@@ -74,40 +78,40 @@ internal sealed class BorrowedTurns(
         && health.IsTrusted(start.Database)
         && !IsPaused(start.Database);
 
-    /// <summary>Accepts a turn. The caller must <see cref="End"/> it.</summary>
-    public BorrowedTurn Begin(TransactionStart start, TurnGrant grant) => new(start, grant, limits.Memory.Open(start.Caller.Share));
+    /// <summary>Accepts a delegated lock. The caller must <see cref="End"/> it.</summary>
+    public DelegatedLock Begin(TransactionStart start, LockGrant grant) => new(start, grant, limits.Memory.Open(start.Caller.Share));
 
     /// <summary>Executes a request on this node.</summary>
-    /// <returns>Null if the caller must <see cref="Return"/> the turn, and send the request to the leader.</returns>
-    public async Task<StepOutcome?> TryRunAsync(BorrowedTurn turn, TransactionRequest request, CancellationToken cancellationToken)
+    /// <returns>Null if the caller must <see cref="Return"/> the write lock, and send the request to the leader.</returns>
+    public async Task<StepOutcome?> TryRunAsync(DelegatedLock delegated, TransactionRequest request, CancellationToken cancellationToken)
     {
         // Most of the client's time must remain for the leader.
         var limit = TimeSpan.FromMilliseconds(Math.Min(_statementMax.TotalMilliseconds, request.RemainingMs / 10.0));
 
         // Half of a transaction's size fits into one message together with the largest next statement, even with three bytes per character.
-        var (database, statement) = (turn.Start.Database, request.Statement!);
+        var (database, statement) = (delegated.Start.Database, request.Statement!);
         if (
             !IsAboutRows(statement.Sql)
-            || !turn.TryBegin(request.Describes ? 0 : WriteSize.Of([statement]), limits.BytesMax / 2, SpentFactor * limit)
+            || !delegated.TryBegin(request.Describes ? 0 : WriteSize.Of([statement]), limits.BytesMax / 2, SpentFactor * limit)
         )
         {
             return null;
         }
 
-        if (position.AppliedOf(database) < turn.Position)
+        if (position.AppliedOf(database) < delegated.Position)
         {
             using var timeout = runtime.Time.DeadlineAfter(limit < _catchUpMax ? limit : _catchUpMax).CancelAfter(cancellationToken);
-            await position.WaitForAsync(database, turn.Position, timeout.Token).SuppressThrowing();
+            await position.WaitForAsync(database, delegated.Position, timeout.Token).SuppressThrowing();
         }
 
         cancellationToken.ThrowIfCancellationRequested();
-        if (position.AppliedOf(database) < turn.Position)
+        if (position.AppliedOf(database) < delegated.Position)
         {
             _paused.TryAdd(database, runtime.Time.DeadlineAfter(_latePause));
             return null;
         }
 
-        var call = new Call(turn, request, limit, runtime.NewCompletion<(StepOutcome?, TimeSpan)>());
+        var call = new Call(delegated, request, limit, runtime.NewCompletion<(StepOutcome?, TimeSpan)>());
         lock (_lock)
         {
             _calls.Add(call);
@@ -120,7 +124,7 @@ internal sealed class BorrowedTurns(
             return
                 outcome is { IsOver: false, Result: var result, Failure: var failure }
                 && (failure is null || SeenResult.DependsOnData(failure))
-                && turn.TryAnswer(request.Describes ? null : new(statement, SeenResult.DigestOf(result, failure)), time)
+                && delegated.TryAnswer(request.Describes ? null : new(statement, SeenResult.DigestOf(result, failure)), time)
                 ? outcome
                 : null;
         }
@@ -132,34 +136,34 @@ internal sealed class BorrowedTurns(
         }
     }
 
-    /// <inheritdoc cref="BorrowedTurn.Return"/>
-    public BorrowedWork Return(BorrowedTurn turn)
+    /// <inheritdoc cref="DelegatedLock.Return"/>
+    public DelegatedWork Return(DelegatedLock delegated)
     {
-        var work = turn.Return();
-        Abandon(turn);
+        var work = delegated.Return();
+        Abandon(delegated);
         return work;
     }
 
-    /// <summary>The leader has the statements of a turn, or its transaction has ended.</summary>
+    /// <summary>The leader has the statements of a delegated lock, or its transaction has ended.</summary>
     /// <param name="failure">Why the transaction has ended, or null.</param>
-    public void End(BorrowedTurn turn, Failure? failure)
+    public void End(DelegatedLock delegated, Failure? failure)
     {
         // After a return, the savepoint may already be that of the next transaction.
-        var wasReturned = turn.Interruption.IsCancellationRequested;
-        turn.End();
+        var wasReturned = delegated.Interruption.IsCancellationRequested;
+        delegated.End();
         if (!wasReturned)
         {
-            Abandon(turn);
+            Abandon(delegated);
         }
 
         if (failure?.Detail == TransactionJournal.Differs.Detail)
         {
-            _paused[turn.Start.Database] = runtime.Time.DeadlineAfter(_pause);
-            verifier.Suspect(turn.Start.Database);
+            _paused[delegated.Start.Database] = runtime.Time.DeadlineAfter(_pause);
+            verifier.Suspect(delegated.Start.Database);
         }
     }
 
-    /// <summary>Executes the waiting requests of a database, and undoes a turn that is over. Needs its lane.</summary>
+    /// <summary>Executes the waiting requests of a database, and undoes those of a lock that has ended. Needs its lane.</summary>
     /// <param name="entry">Its open entry, or null.</param>
     /// <param name="interruption">Stops the running statement.</param>
     public void Run(string database, OpenEntry? entry, CancellationToken interruption)
@@ -168,8 +172,8 @@ internal sealed class BorrowedTurns(
         bool isAbandoned;
         lock (_lock)
         {
-            (due, isAbandoned) = (_calls.FindAll(call => call.Turn.Start.Database == database), _abandoned.Remove(database));
-            _calls.RemoveAll(call => call.Turn.Start.Database == database);
+            (due, isAbandoned) = (_calls.FindAll(call => call.Lock.Start.Database == database), _abandoned.Remove(database));
+            _calls.RemoveAll(call => call.Lock.Start.Database == database);
         }
 
         try
@@ -179,12 +183,12 @@ internal sealed class BorrowedTurns(
                 databases.Suspend(database);
             }
 
-            foreach (var (turn, request, limit, completion) in due.Where(call => entry is null && HasGrantedContent(call)))
+            foreach (var (delegated, request, limit, completion) in due.Where(call => entry is null && HasGrantedContent(call)))
             {
-                using var execution = CancellationTokenSource.CreateLinkedTokenSource(interruption, turn.Interruption);
+                using var execution = CancellationTokenSource.CreateLinkedTokenSource(interruption, delegated.Interruption);
                 var started = runtime.Time.GetTimestamp();
-                turn.Content.HasTurn = true;
-                var outcome = executor.Execute(turn.Start, self, turn.Content, request, limit, execution.Token);
+                delegated.Content.HasWriteLock = true;
+                var outcome = executor.Execute(delegated.Start, self, delegated.Content, request, limit, execution.Token);
                 completion.SetResult((outcome, runtime.Time.GetElapsedTime(started)));
             }
         }
@@ -203,35 +207,35 @@ internal sealed class BorrowedTurns(
         && !sql.AsSpan().ContainsAny(_namesOfFile);
 
     /// <summary>
-    /// The leader's notice of a lost turn can be late or lost, and other clients' writes, a restore or a drop arrive meanwhile. Each of
+    /// The leader's notice of a lost lock can be late or lost, and other clients' writes, a restore or a drop arrive meanwhile. Each of
     /// them changes the file's position. Without this check, the client would see two states in one transaction.
     /// </summary>
     private bool HasGrantedContent(Call call) =>
-        call.Turn is { Interruption.IsCancellationRequested: false, Start.Database: var database }
-        && databases.PositionOf(database) == call.Turn.Position.Value
+        call.Lock is { Interruption.IsCancellationRequested: false, Start.Database: var database }
+        && databases.PositionOf(database) == call.Lock.Position.Value
         && raft.Leadership.Term == call.Request.Term
         && health.IsTrusted(database);
 
     private bool IsPaused(string database) =>
         _paused.TryGetValue(database, out var end) && !(end.HasPassed && _paused.TryRemove(database, out _));
 
-    private void Abandon(BorrowedTurn turn)
+    private void Abandon(DelegatedLock delegated)
     {
         Call? waiting;
         lock (_lock)
         {
-            waiting = _calls.Find(call => call.Turn == turn);
-            _calls.RemoveAll(call => call.Turn == turn);
-            _abandoned.Add(turn.Start.Database);
+            waiting = _calls.Find(call => call.Lock == delegated);
+            _calls.RemoveAll(call => call.Lock == delegated);
+            _abandoned.Add(delegated.Start.Database);
         }
 
         waiting?.Completion.SetResult(default);
-        scheduler.TransactionChanged(turn.Start.Database, hasWork: true);
+        scheduler.TransactionChanged(delegated.Start.Database, hasWork: true);
     }
 
     /// <param name="Completion">Gets no outcome if the request was not executed.</param>
     private sealed record Call(
-        BorrowedTurn Turn,
+        DelegatedLock Lock,
         TransactionRequest Request,
         TimeSpan Limit,
         TaskCompletionSource<(StepOutcome? Outcome, TimeSpan Time)> Completion
