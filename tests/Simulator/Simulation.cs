@@ -510,7 +510,7 @@ internal sealed class Simulation
             "all voters have the log"
         );
 
-        // Without that and without faults, the good files are a majority of witnesses, and the cluster must heal by itself.
+        // Without that and without faults, the good files are a majority of independent replicas, and the cluster must heal by itself.
         var hasLagged = _cluster
             .Network.Sent.Skip(sentCount)
             .Any(letter => letter.Message is SnapshotRequest { Database: DatabaseName.Cluster });

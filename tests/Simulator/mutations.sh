@@ -39,7 +39,7 @@ mutate() { # name, file relative to Node, code, its replacement
 }
 
 # Broken rules of repair.
-mutate copy-is-witness Replication/Integrity/Witnesses.cs 'voters.Values.Distinct().Count()' 'voters.Count'
+mutate copy-is-independent Replication/Integrity/IndependentReplicas.cs 'voters.Values.Distinct().Count()' 'voters.Count'
 mutate waits-for-dead-sender Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' '|| now - _transfer?.ReceivedAtMs < 10_000 ||'
 mutate outdated-file-kept Database/DatabaseSet.cs 'else if (PositionOf(name) == position)' 'else if (true)'
 mutate log-not-kept Replication/MemberHoldings.cs 'isReadReplica ? null : FindDispensableByVoters' 'true ? null : FindDispensableByVoters'

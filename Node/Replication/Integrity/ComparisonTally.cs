@@ -17,8 +17,8 @@ internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool 
 }
 
 /// <summary>
-/// Decides which nodes have the right content of one database: a majority of <see cref="Witnesses"/> with the same content, in undamaged
-/// files if there are any.
+/// Decides which nodes have the right content of one database: a majority of <see cref="IndependentReplicas"/> with the same content, in
+/// undamaged files if there are any.
 /// </summary>
 internal sealed class ComparisonTally
 {
@@ -84,7 +84,7 @@ internal sealed class ComparisonTally
     private bool Decides(IEnumerable<NodeId> equal) =>
         Kept is { } kept
             ? equal.Contains(kept)
-            : Witnesses.AreMajority(_members, equal.Select(n => (n, _reports[n].Origin)), n =>
+            : IndependentReplicas.AreMajority(_members, equal.Select(n => (n, _reports[n].Origin)), n =>
                 _reports.GetValueOrDefault(n)?.Damage is not null
             );
 }

@@ -337,7 +337,8 @@ internal sealed partial class RepairCoordinator(
             return false;
         }
 
-        // The record comes first, or a crash could leave a copy that counts as a witness. A record without a file does no harm.
+        // The record comes first, or a crash could leave a copy that counts as an independent replica. A record without a file does no
+        // harm.
         copies.Add(snapshot.Database, snapshot.Index, snapshot.Origin, isComplete: true);
         databases.Missing.InstallCurrent(snapshot.Database, snapshot.Path, timeMs);
         return true;

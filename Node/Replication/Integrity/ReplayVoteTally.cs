@@ -3,14 +3,16 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>Counts the nodes' votes on the effect of a log entry. What a majority of <see cref="Witnesses"/> saw is right.</summary>
+/// <summary>
+/// Counts the nodes' votes on the effect of a log entry. What a majority of <see cref="IndependentReplicas"/> saw is right.
+/// </summary>
 internal sealed class ReplayVoteTally
 {
     private readonly Membership _members;
     private readonly Dictionary<NodeId, ulong> _votes;
 
     // For each result, the number of voters' files that have it and are no copies of each other.
-    private readonly Dictionary<ulong, int> _witnessCounts;
+    private readonly Dictionary<ulong, int> _independentCounts;
 
     /// <param name="members">The members; only voters count.</param>
     /// <param name="votes">What nodes saw. Those that have not answered are missing.</param>
@@ -18,11 +20,11 @@ internal sealed class ReplayVoteTally
     {
         _members = members;
         _votes = votes.ToDictionary(o => o.Key, o => o.Value.Effect);
-        _witnessCounts = votes
+        _independentCounts = votes
             .Where(vote => members.IsVoter(vote.Key))
             .Select(vote => (vote.Value.Effect, vote.Value.Origin))
             .Distinct()
-            .CountBy(witness => witness.Effect)
+            .CountBy(replica => replica.Effect)
             .ToDictionary();
         VoterCount = members.Voters.Count();
         Quorum = Raft.Quorum.Size(VoterCount);
@@ -34,7 +36,7 @@ internal sealed class ReplayVoteTally
         Majority = decided
             ?? votes
                 .GroupBy(o => o.Value.Effect, o => (o.Key, o.Value.Origin))
-                .FirstOrDefault(same => Witnesses.AreMajority(members, same, _ => false))
+                .FirstOrDefault(same => IndependentReplicas.AreMajority(members, same, _ => false))
                 ?.Key;
     }
 
@@ -48,8 +50,8 @@ internal sealed class ReplayVoteTally
 
     /// <summary>
     /// Whether no result can get a majority, whatever the missing voters report. Copies count here, or a changed file and its copy would
-    /// win against a good one by way of a tie. Nor is it a tie if the recorded result has copies among its votes, and fewer witnesses
-    /// than another one: of four voters, a changed file and its copy would replace two good ones.
+    /// win against a good one by way of a tie. Nor is it a tie if the recorded result has copies among its votes, and fewer independent
+    /// replicas than another one: of four voters, a changed file and its copy would replace two good ones.
     /// </summary>
     public bool IsTie
     {
@@ -57,17 +59,18 @@ internal sealed class ReplayVoteTally
         {
             var counts = _votes.Where(vote => _members.IsVoter(vote.Key)).CountBy(vote => vote.Value).Select(same => same.Value).ToList();
             var voteCount = _votes.Count(vote => _members.IsVoter(vote.Key) && vote.Value == LocalReplayResults.AsRecorded);
-            var witnessCount = _witnessCounts.GetValueOrDefault(LocalReplayResults.AsRecorded);
+            var independentCount = _independentCounts.GetValueOrDefault(LocalReplayResults.AsRecorded);
 
-            // With two witnesses, a single damaged file on the leader would be enough to replace the only good one and its copies.
-            return _witnessCounts.Values.Sum() > 2
+            // With two independent replicas, a single damaged file on the leader would be enough to replace the only good one and its
+            // copies.
+            return _independentCounts.Values.Sum() > 2
                 && counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum
-                && (witnessCount == voteCount || witnessCount == _witnessCounts.Values.Max());
+                && (independentCount == voteCount || independentCount == _independentCounts.Values.Max());
         }
     }
 
     /// <summary>Whether a voter has the result that the leader recorded.</summary>
-    public bool HasRecordedResult => _witnessCounts.ContainsKey(LocalReplayResults.AsRecorded);
+    public bool HasRecordedResult => _independentCounts.ContainsKey(LocalReplayResults.AsRecorded);
 
     /// <summary>Members that saw a different effect.</summary>
     public IReadOnlyList<NodeId> Opponents(ulong effect) =>

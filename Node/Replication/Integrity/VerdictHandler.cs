@@ -24,7 +24,7 @@ internal sealed partial class VerdictHandler(
     /// <summary>The <see cref="Transport.SnapshotOffer.Origin"/> of a file for another node; null if it must not be copied.</summary>
     public ulong? OriginOfCopy(string name) =>
         // Say a program changes node 0's file while all nodes are down, and node 2 then copies it. Two equal files would outvote node 1's
-        // good one. So a copy remembers where it came from, and counts as the same witness, unless a comparison has confirmed the donor's
+        // good one. So a copy remembers where it came from, and counts as the same replica, unless a comparison has confirmed the donor's
         // file (origin 0).
         !health.IsTrusted(name) ? null
         : copies.OriginOf(name) is var origin && origin == copies.LogId && verifier.IsConfirmed(name) ? 0

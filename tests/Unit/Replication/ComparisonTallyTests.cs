@@ -52,7 +52,7 @@ public sealed class ComparisonTallyTests
     [InlineData("aba", "010", 1, "1")]
     [InlineData("aba", "012", 1, "1")]
     [InlineData("aBa", "012", 1, "02")] // a damaged file cannot be chosen
-    public void A_copy_and_its_origin_are_one_witness_and_an_operator_may_decide(
+    public void A_copy_and_its_origin_count_as_one_replica_and_an_operator_may_decide(
         string contents,
         string origins,
         int? kept,

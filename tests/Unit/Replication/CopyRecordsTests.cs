@@ -10,7 +10,7 @@ public sealed class CopyRecordsTests : IDisposable
 
     public void Dispose() => _folder.Delete(recursive: true);
 
-    /// <summary>Otherwise a node reports a second witness that it no longer has after a kill.</summary>
+    /// <summary>Otherwise a node reports a second independent replica that it no longer has after a kill.</summary>
     [Fact]
     public void A_confirmation_is_reported_only_when_a_restart_would_know_it()
     {

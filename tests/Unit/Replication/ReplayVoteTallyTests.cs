@@ -43,7 +43,7 @@ public sealed class ReplayVoteTallyTests
     [InlineData("rrx", "011", 'r')]
     [InlineData("rrrxx", "00234", null)]
     [InlineData("rrrrx", "00234", 'r')]
-    public void A_copy_and_its_origin_are_one_witness(string votes, string origins, char? majority) =>
+    public void A_copy_and_its_origin_count_as_one_replica(string votes, string origins, char? majority) =>
         Judge(votes, votes.Length, origins).Majority.Should().Be(majority is { } c ? Vote(c) : null);
 
     [Theory]
@@ -66,8 +66,11 @@ public sealed class ReplayVoteTallyTests
     [InlineData("rxxr", "0113", true)]
     [InlineData("rxxyy", "01234", true)]
     [InlineData("rrxxy", "00234", false)]
-    public void A_file_and_its_copy_win_no_tie_against_more_witnesses_or_the_only_other_one(string votes, string origins, bool isTie) =>
-        Judge(votes, votes.Length, origins).IsTie.Should().Be(isTie);
+    public void A_file_and_its_copy_win_no_tie_against_more_independent_replicas_or_the_only_other_one(
+        string votes,
+        string origins,
+        bool isTie
+    ) => Judge(votes, votes.Length, origins).IsTie.Should().Be(isTie);
 
     [Fact]
     public void The_description_lists_the_votes_and_the_missing_nodes()

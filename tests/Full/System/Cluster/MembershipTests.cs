@@ -34,18 +34,18 @@ public sealed class MembershipTests(ITestOutputHelper output)
         {
             var leader = await cluster.FindLeaderAsync();
             var victim = cluster.Nodes.Last(n => n != leader && n != cluster.Master);
-            var witness = cluster.Nodes.First(n => n != victim);
-            (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200);
+            var survivor = cluster.Nodes.First(n => n != victim);
+            (await survivor.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200);
             (await victim.WaitForExitAsync()).Should().Be(1);
             await Wait.ForAsync(() => victim.Log.Should().Contain("was removed from this cluster"));
-            (await witness.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200, "clients may repeat the request");
-            (await witness.DeleteAsync("/cluster/members/7")).Code.Should().Be("no_such_node");
+            (await survivor.DeleteAsync($"/cluster/members/{victim.Id}")).Status.Should().Be(200, "clients may repeat the request");
+            (await survivor.DeleteAsync("/cluster/members/7")).Code.Should().Be("no_such_node");
 
             victim.Start();
             (await victim.WaitForExitAsync()).Should().Be(1, "the cluster rejects it again");
             victim.Current().Should().Contain("was removed from this cluster");
 
-            victim.Start("--rebuild", "--join", Base(witness));
+            victim.Start("--rebuild", "--join", Base(survivor));
             await cluster.WaitForMembersAsync("0 1 2");
             await cluster.WaitUntilReadyAsync();
             await cluster.ConvergeAsync();

@@ -27,8 +27,8 @@ internal abstract class DestructiveFault : Fault
                 return false;
             }
 
-            int[] witnesses = NeedsComparison ? [.. Enumerable.Range(0, arena.NodeCount).Where(other => other != node)] : [];
-            using var spared = arena.TryClaim(witnesses);
+            int[] others = NeedsComparison ? [.. Enumerable.Range(0, arena.NodeCount).Where(other => other != node)] : [];
+            using var spared = arena.TryClaim(others);
             if (spared is null || (NeedsComparison && !await arena.IsEqualAsync()))
             {
                 claim.Dispose();
