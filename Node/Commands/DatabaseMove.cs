@@ -14,7 +14,7 @@ internal enum MoveState : byte
 }
 
 /// <summary>What a cluster knows about the move of a database to or from another cluster (ADR 48). Most databases have none.</summary>
-/// <param name="Id">Identifies one attempt. Each fence has a new one, so a copy with this id has all writes while it lasts.</param>
+/// <param name="Id">Identifies one attempt. Each write freeze has a new one, so a copy with this id has all writes while it lasts.</param>
 /// <param name="State">This cluster's part.</param>
 /// <param name="OtherCluster">The id of the target; while <see cref="MoveState.Arriving"/>, that of the source.</param>
 /// <param name="Address">The target's nodes, separated by commas. While <see cref="MoveState.Arriving"/>, the address that an earlier move
@@ -26,7 +26,7 @@ internal sealed record DatabaseMove(Guid Id, MoveState State, Guid OtherCluster,
     public static DatabaseMove? After(DatabaseMove? move, Operation operation) =>
         operation switch
         {
-            MoveOperation { Step: MoveStep.Fence } fence => new(fence.Id, MoveState.Leaving, fence.OtherCluster, fence.Address),
+            MoveOperation { Step: MoveStep.Freeze } freeze => new(freeze.Id, MoveState.Leaving, freeze.OtherCluster, freeze.Address),
             MoveOperation { Step: MoveStep.Commit } when move is not null => move with { State = MoveState.Moved },
             MoveOperation => null,
             LoadDatabaseOperation { Arrival: { } arrival } => new(arrival.Id, MoveState.Arriving, arrival.Source, move?.Address),
@@ -56,7 +56,7 @@ internal sealed record DatabaseMove(Guid Id, MoveState State, Guid OtherCluster,
 internal enum MoveStep : byte
 {
     /// <summary>From no move to <see cref="MoveState.Leaving"/>.</summary>
-    Fence = 1,
+    Freeze = 1,
 
     /// <summary>From <see cref="MoveState.Leaving"/> to no move.</summary>
     Cancel = 2,
@@ -78,14 +78,14 @@ internal enum MoveStep : byte
 
 /// <summary>Changes the state of a move. It fails unless the database's move has this id and the state that the step needs.</summary>
 /// <param name="Name">A <see cref="DatabaseName.Value"/>.</param>
-/// <param name="Id">The <see cref="DatabaseMove.Id"/>; a new one for <see cref="MoveStep.Fence"/>.</param>
+/// <param name="Id">The <see cref="DatabaseMove.Id"/>; a new one for <see cref="MoveStep.Freeze"/>.</param>
 /// <param name="Step">The change.</param>
 internal sealed record MoveOperation(string Name, Guid Id, MoveStep Step) : Operation
 {
-    /// <summary>For <see cref="MoveStep.Fence"/>, the id of the target.</summary>
+    /// <summary>For <see cref="MoveStep.Freeze"/>, the id of the target.</summary>
     public Guid OtherCluster { get; init; }
 
-    /// <summary>For <see cref="MoveStep.Fence"/>, the <see cref="DatabaseMove.Address"/>.</summary>
+    /// <summary>For <see cref="MoveStep.Freeze"/>, the <see cref="DatabaseMove.Address"/>.</summary>
     public string? Address { get; init; }
 
     /// <summary>

@@ -3,16 +3,16 @@ namespace DistDb.Node.Commands;
 /// <summary>
 /// Identifies a write with <c>"offline": true</c>, so that its node can find out at any later time whether it was executed (ADR 39). The
 /// database keeps a receipt of the write until its node has settled it, like a client session in Raft (thesis §6.3).
-/// <para>A write without a <paramref name="Number"/> is a <i>fence</i>. It has no statements, makes the leader reject all writes of earlier
-/// epochs, and returns the <see cref="OutboxReceipts"/>.</para>
+/// <para>A write without a <paramref name="Number"/> is an <i>epoch start</i>. It has no statements, makes the leader reject all writes of
+/// earlier epochs, and returns the <see cref="OutboxReceipts"/>.</para>
 /// </summary>
 /// <param name="Outbox">The id of the node's outbox.</param>
-/// <param name="Number">Unique within the outbox; 0 for a fence.</param>
+/// <param name="Number">Unique within the outbox; 0 for an epoch start.</param>
 /// <param name="Epoch">When it was sent, on the same scale as the numbers.</param>
 /// <param name="Settled">The node will not ask about lower numbers again, so their receipts are deleted.</param>
 internal sealed record OfflineContext(Guid Outbox, long Number, long Epoch, long Settled)
 {
-    /// <summary>The error if the leader does not accept a write. Its node then sends a fence.</summary>
+    /// <summary>The error if the leader does not accept a write. Its node then starts a new epoch.</summary>
     public static Failure Superseded { get; } =
         new(FailureCode.NotReady, "The write was not executed, because its node is still submitting its outbox. Try again in a moment.");
 
@@ -37,17 +37,17 @@ internal sealed record OfflineContext(Guid Outbox, long Number, long Epoch, long
     /// <summary>The tables and views as its node knew them. The leader rejects the write if one has changed; empty for no check.</summary>
     public IReadOnlyList<UsedTable> Tables { get; init; } = [];
 
-    public bool IsFence => Number == 0;
+    public bool IsEpochStart => Number == 0;
 
     /// <summary>Whether the leader may execute the write.</summary>
-    /// <param name="fence">The highest epoch of the outbox's fences in the database.</param>
+    /// <param name="lastEpoch">The highest epoch that the outbox has started in the database.</param>
     /// <param name="settled">The highest <see cref="Settled"/> of its writes there.</param>
     /// <param name="hasReceipt">Whether the database has the receipt of a number.</param>
-    public bool IsAccepted(long fence, long settled, Func<long, bool> hasReceipt) =>
-        IsFence
+    public bool IsAccepted(long lastEpoch, long settled, Func<long, bool> hasReceipt) =>
+        IsEpochStart
         || (
-            // Without the fence of its round, a submission has reached another database of the same name.
-            (TimeMs is null ? Epoch >= fence : Epoch == fence)
+            // Without the epoch start of its round, a submission has reached another database of the same name.
+            (TimeMs is null ? Epoch >= lastEpoch : Epoch == lastEpoch)
             && Number >= settled
             && !hasReceipt(Number)
             && (After == 0 || hasReceipt(After))

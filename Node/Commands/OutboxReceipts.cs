@@ -7,11 +7,11 @@ namespace DistDb.Node.Commands;
 /// <param name="TimeMs">The time of its entry, in milliseconds since 1970 UTC.</param>
 internal readonly record struct Receipt(long Number, long Request, long TimeMs);
 
-/// <summary>What a database knows about an outbox: the result of a fence (<see cref="OfflineContext"/>).</summary>
-/// <param name="Fence">The highest epoch of its fences.</param>
+/// <summary>What a database knows about an outbox: the result of an epoch start (<see cref="OfflineContext"/>).</summary>
+/// <param name="Epoch">The highest epoch that it has started.</param>
 /// <param name="Settled">The receipts of lower numbers may have been deleted.</param>
 /// <param name="All">The others.</param>
-internal sealed record OutboxReceipts(long Fence, long Settled, IReadOnlyList<Receipt> All)
+internal sealed record OutboxReceipts(long Epoch, long Settled, IReadOnlyList<Receipt> All)
 {
     /// <summary>Reverses <see cref="ToResult"/>.</summary>
     public static OutboxReceipts Of(StatementResult result)
@@ -24,10 +24,10 @@ internal sealed record OutboxReceipts(long Fence, long Settled, IReadOnlyList<Re
         );
     }
 
-    /// <summary>Converts it to the result of a write: a row with the fence and the settled number, and one for each receipt.</summary>
+    /// <summary>Converts it to the result of a write: a row with the epoch and the settled number, and one for each receipt.</summary>
     public StatementResult ToResult()
     {
-        var rows = All.Prepend(new(Fence, Settled, 0)).Select(r => Array.ConvertAll([r.Number, r.Request, r.TimeMs], SqlValue.From));
+        var rows = All.Prepend(new(Epoch, Settled, 0)).Select(r => Array.ConvertAll([r.Number, r.Request, r.TimeMs], SqlValue.From));
         return new(0, 0, new(["number", "request", "time_ms"], ["INTEGER", "INTEGER", "INTEGER"], [.. rows]));
     }
 }

@@ -22,7 +22,7 @@ internal sealed record WriteCommand
     /// <summary>The client's idempotency key, or null. At most <see cref="IdempotencyKeyLengthMax"/> characters.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>At least one; exactly one if <see cref="IsTransaction"/> is false. Empty for an operation or a fence.</summary>
+    /// <summary>At least one; exactly one if <see cref="IsTransaction"/> is false. Empty for an operation or an epoch start.</summary>
     public IReadOnlyList<Statement> Statements { get; init; } = [];
 
     /// <summary>
@@ -38,7 +38,7 @@ internal sealed record WriteCommand
     /// <summary>For a commit that returns a delegated lock, the statements for the leader to check. The log does not store it.</summary>
     public DelegatedWork? Delegated { get; init; }
 
-    /// <summary>The context of a write with <c>"offline": true</c>, or of an outbox's fence. Null for any other write.</summary>
+    /// <summary>The context of a write with <c>"offline": true</c>, or of an outbox's epoch start. Null for any other write.</summary>
     public OfflineContext? Offline { get; init; }
 
     /// <summary>

@@ -6,9 +6,9 @@ using DistDb.Tools.Client;
 namespace DistDb.Tools.Backup;
 
 /// <summary>
-/// Moves a database to another cluster: fence, copy and compare, commit, activate, delete (ADR 48). It keeps no state of its own. Whatever
-/// an earlier run has left is undone if the source has not committed it, and completed otherwise. The methods return the source's state,
-/// and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
+/// Moves a database to another cluster: freeze its writes, copy and compare, commit, activate, delete (ADR 48). It keeps no state of its
+/// own. Whatever an earlier run has left is undone if the source has not committed it, and completed otherwise. The methods return the
+/// source's state, and throw a <see cref="NodeFailure"/> or <see cref="ToolException"/> if they fail.
 /// </summary>
 /// <param name="source">The cluster that has the database.</param>
 /// <param name="to">How to reach the target.</param>
@@ -23,7 +23,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
     public async Task<MoveAnswer> RunAsync(string address, CancellationToken cancellation)
     {
         // Before the target is contacted: writes must not go on waiting for one that is down.
-        await LiftFenceAsync(cancellation);
+        await LiftFreezeAsync(cancellation);
         using var target = await OpenTargetAsync(to, cancellation);
         var (here, there) = await SettleAsync(target, cancellation);
         if (here.State == MoveAnswer.Moved && here.Cluster != there.Cluster)
@@ -38,14 +38,14 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             : there.Exists ? $"The target already has a database \"{Name}\""
             : null;
         return obstacle is null
-            ? await MoveAsync(target, new(MoveRequest.Fence, OtherCluster: there.Cluster, Address: address), cancellation)
+            ? await MoveAsync(target, new(MoveRequest.Freeze, OtherCluster: there.Cluster, Address: address), cancellation)
             : throw new ToolException($"{obstacle}. Nothing was moved.", ExitCode.Failure);
     }
 
     /// <summary>Undoes an interrupted move, or completes it if it is committed.</summary>
     public async Task<MoveAnswer> CancelAsync(CancellationToken cancellation)
     {
-        await LiftFenceAsync(cancellation);
+        await LiftFreezeAsync(cancellation);
         using var target = await OpenTargetAsync(to, cancellation);
         var (here, there) = await SettleAsync(target, cancellation);
         return here.State == MoveAnswer.Moved && here.OtherCluster != there.Cluster ? throw NotTheTarget(here, there) : here;
@@ -114,15 +114,15 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         }
     }
 
-    private async Task<MoveAnswer> MoveAsync(MoveSide target, MoveRequest fence, CancellationToken cancellation)
+    private async Task<MoveAnswer> MoveAsync(MoveSide target, MoveRequest freeze, CancellationToken cancellation)
     {
         await using var file = CreateTemporaryFile();
         Guid? id = null;
         Exception? failure = null;
-        var fenceAttempts = 0;
+        var freezeAttempts = 0;
         try
         {
-            id = (await source.StepAsync(fence, cancellation, () => fenceAttempts++)).Id;
+            id = (await source.StepAsync(freeze, cancellation, () => freezeAttempts++)).Id;
             var arrival = await TransferProgress.ShowAsync(notes, $"Moving {Name}", async progress =>
             {
                 await source.DownloadAsync(id.Value, file, (received, total) => progress(received / 2, total), cancellation);
@@ -136,8 +136,9 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         }
         catch (Exception e) when (e is NodeFailure or ToolException or OperationCanceledException)
         {
-            // A fence that was refused at once belongs to another run. After any other failure, the source decides what has happened.
-            if (id is null && fenceAttempts == 1 && e is NodeFailure { IsRetryable: false })
+            // A write freeze that was refused at once belongs to another run. After any other failure, the source decides what has
+            // happened.
+            if (id is null && freezeAttempts == 1 && e is NodeFailure { IsRetryable: false })
             {
                 throw;
             }
@@ -155,17 +156,17 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         {
             if (failure is not null)
             {
-                // A fence without a response may not be committed yet. The first cancel waits behind it, so the second one finds it.
+                // A write freeze without a response may not be committed yet. The first cancel waits behind it, so the second one finds it.
                 for (var attempts = id is null ? 2 : 1; attempts > 0; attempts--)
                 {
-                    await source.TryStepAsync(MoveRequest.Cancel, id ?? await FindFenceAsync(fence), CancellationToken.None);
+                    await source.TryStepAsync(MoveRequest.Cancel, id ?? await FindFreezeAsync(freeze), CancellationToken.None);
                 }
 
                 isUndone = (await source.ReadAsync(CancellationToken.None)).State is null;
             }
 
             var (here, _) = await SettleAsync(target, CancellationToken.None);
-            return here.State == MoveAnswer.Moved && here.OtherCluster == fence.OtherCluster
+            return here.State == MoveAnswer.Moved && here.OtherCluster == freeze.OtherCluster
                 ? here
                 : throw new ToolException(reason + Describe(here), ExitCode.Failure);
         }
@@ -222,15 +223,15 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             _ => $"A move of \"{Name}\" is unfinished, and its clients may have to wait; if no other run is active, run the command again.",
         };
 
-    /// <summary>The id of a fence whose response was lost; an unused id if there is none.</summary>
-    private async Task<Guid> FindFenceAsync(MoveRequest fence) =>
+    /// <summary>The id of a write freeze whose response was lost; an unused id if there is none.</summary>
+    private async Task<Guid> FindFreezeAsync(MoveRequest freeze) =>
         await source.ReadAsync(CancellationToken.None) is { State: MoveAnswer.Leaving, Id: { } id } state
-        && state.OtherCluster == fence.OtherCluster
+        && state.OtherCluster == freeze.OtherCluster
             ? id
             : Guid.Empty;
 
     /// <summary>Cancels a move that is not committed. If its run is still alive, that fails at its next step.</summary>
-    private async Task LiftFenceAsync(CancellationToken cancellation)
+    private async Task LiftFreezeAsync(CancellationToken cancellation)
     {
         if (await source.ReadAsync(cancellation) is { State: MoveAnswer.Leaving } state)
         {
@@ -245,7 +246,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
     {
         while (true)
         {
-            // The target is read first. A copy that it has was fenced before, so a source without that move has given it up for ever.
+            // The target is read first. A copy that it has was frozen before, so a source without that move has given it up for ever.
             var there = await ReadTargetAsync(target, cancellation);
             var here = await source.ReadAsync(cancellation);
             if (there.State == MoveAnswer.Arriving && there.Id == here.Id && here.State == MoveAnswer.Moved)

@@ -64,7 +64,7 @@ internal sealed class MoveSide : IDisposable
         }
     }
 
-    /// <summary>Writes the copy of the fenced database to a file.</summary>
+    /// <summary>Writes the copy of the frozen database to a file.</summary>
     public Task DownloadAsync(Guid id, Stream file, Action<long, long?> onProgress, CancellationToken cancellation)
     {
         return _cluster.SendAsync(

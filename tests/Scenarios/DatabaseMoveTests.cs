@@ -25,7 +25,7 @@ public sealed class DatabaseMoveTests
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null);
 
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         await RequireAsync(source, write: FailureCode.Moving, read: null);
         await RequireAsync(target, write: FailureCode.NoSuchDatabase, read: FailureCode.NoSuchDatabase);
         Done(await WriteAsync(source[1], database: "a"));
@@ -57,7 +57,7 @@ public sealed class DatabaseMoveTests
         await CreateTokenAsync(source, "admin");
         await CreateTokenAsync(source, "tenant", "b");
         var token = source[0].Tokens.Current!.For("b").Single();
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         Done(await StepAsync(source, id, MoveStep.Commit, [token.Id]));
         await source.SettleAsync();
 
@@ -79,14 +79,14 @@ public sealed class DatabaseMoveTests
     {
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         Done(await StepAsync(source, id, MoveStep.Commit));
         await source.SettleAsync();
-        (await source[2].Moves.FindRefusalAsync("b", passesFence: true, default))!.Code.Should().Be(FailureCode.Moved);
+        (await source[2].Moves.FindRefusalAsync("b", passesFreeze: true, default))!.Code.Should().Be(FailureCode.Moved);
         var late = source.Network.Hold(letter => letter.To == 2);
         Done(await StepAsync(source, id, MoveStep.TakeBack));
 
-        var refusal = source[2].Moves.FindRefusalAsync("b", passesFence: true, default);
+        var refusal = source[2].Moves.FindRefusalAsync("b", passesFreeze: true, default);
         late.Release();
 
         (await refusal).Should().BeNull();
@@ -98,7 +98,7 @@ public sealed class DatabaseMoveTests
     {
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         Done(await StepAsync(source, id, MoveStep.Commit));
         Done(await DeleteAsync(source, id));
         await source.SettleAsync();
@@ -121,7 +121,7 @@ public sealed class DatabaseMoveTests
     [InlineData(5, false)]
     [InlineData(8, true)]
     [InlineData(13, false)]
-    public async Task Copy_has_exactly_the_acknowledged_writes_of_clients_that_race_the_fence(int delayMs, bool changesLeader)
+    public async Task Copy_has_exactly_the_acknowledged_writes_of_clients_that_race_the_freeze(int delayMs, bool changesLeader)
     {
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
@@ -130,20 +130,20 @@ public sealed class DatabaseMoveTests
         var clients = Enumerable.Range(0, 6).Select(client => WriteUntilRefusedAsync(source[client % 3])).ToList();
         await Task.Delay(TimeSpan.FromMilliseconds(delayMs), source.Time);
 
-        // Without the write lock, which the fence takes only if it can.
-        var fence = new MoveOperation("b", Guid.NewGuid(), MoveStep.Fence)
+        // Without the write lock, which the write freeze takes only if it can.
+        var freeze = new MoveOperation("b", Guid.NewGuid(), MoveStep.Freeze)
         {
             OtherCluster = target[0].Topology.ClusterId,
             Address = Address,
         };
-        Done(await source[0].Writes.SubmitAsync(fence, Caller.Node, default));
+        Done(await source[0].Writes.SubmitAsync(freeze, Caller.Node, default));
         if (changesLeader)
         {
             await source.ElectAsync(1);
         }
 
-        await CopyAsync(source, target, fence.Id);
-        Done(await StepAsync(target, fence.Id, MoveStep.Activate));
+        await CopyAsync(source, target, freeze.Id);
+        Done(await StepAsync(target, freeze.Id, MoveStep.Activate));
 
         await Task.WhenAll(clients);
         (await ValueAsync(target)).Should().Be(acknowledged).And.Be(await ValueAsync(source));
@@ -162,28 +162,28 @@ public sealed class DatabaseMoveTests
 
     [Scenario]
     [Trait("Suite", "extended")]
-    public async Task Copy_has_a_write_that_is_committed_after_the_fence()
+    public async Task Copy_has_a_write_that_is_committed_after_the_freeze()
     {
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
-        var fenceIndex = source[0].Monitor.View.LastLogIndex.Next;
+        var freezeIndex = source[0].Monitor.View.LastLogIndex.Next;
         var silence = source.Network.Drop(letter => letter.From == 0 && HasEntries(letter));
-        var fence = new MoveOperation("b", Guid.NewGuid(), MoveStep.Fence)
+        var freeze = new MoveOperation("b", Guid.NewGuid(), MoveStep.Freeze)
         {
             OtherCluster = target[0].Topology.ClusterId,
             Address = Address,
         };
-        var fenced = source[0].Writes.SubmitAsync(fence, Caller.Node, default);
-        await source.UntilAsync(() => source[0].Monitor.View.LastLogIndex == fenceIndex, "the fence is proposed");
+        var frozen = source[0].Writes.SubmitAsync(freeze, Caller.Node, default);
+        await source.UntilAsync(() => source[0].Monitor.View.LastLogIndex == freezeIndex, "the freeze is proposed");
         var write = WriteAsync(source[0]);
-        await source.UntilAsync(() => source[0].Monitor.View.LastLogIndex > fenceIndex, "the write is proposed");
+        await source.UntilAsync(() => source[0].Monitor.View.LastLogIndex > freezeIndex, "the write is proposed");
         silence.Dispose();
 
-        Done(await fenced).Index.Should().Be(fenceIndex);
-        await CopyAsync(source, target, fence.Id);
+        Done(await frozen).Index.Should().Be(freezeIndex);
+        await CopyAsync(source, target, freeze.Id);
 
-        Done(await write).Index.Should().Be(fenceIndex.Next);
-        Done(await StepAsync(target, fence.Id, MoveStep.Activate));
+        Done(await write).Index.Should().Be(freezeIndex.Next);
+        Done(await StepAsync(target, freeze.Id, MoveStep.Activate));
         (await ValueAsync(target)).Should().Be(1);
     }
 
@@ -220,12 +220,12 @@ public sealed class DatabaseMoveTests
     {
         await using var source = await TenantCluster.StartAsync(size: 1);
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
-        var first = await FenceAsync(source, target);
+        var first = await FreezeAsync(source, target);
         await CopyAsync(source, target, first);
-        Conflict((await source[0].Moves.FenceAsync("b", Guid.NewGuid(), "http://third", Caller.Node, default)).Result);
+        Conflict((await source[0].Moves.FreezeAsync("b", Guid.NewGuid(), "http://third", Caller.Node, default)).Result);
         Done(await StepAsync(source, first, MoveStep.Cancel));
         Done(await WriteAsync(source[0]));
-        var second = await FenceAsync(source, target);
+        var second = await FreezeAsync(source, target);
 
         // The first copy lacks a write.
         Conflict(await StepAsync(source, first, MoveStep.Commit));
@@ -253,7 +253,7 @@ public sealed class DatabaseMoveTests
     {
         await using var source = await TenantCluster.StartAsync(size: 1);
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         await RequireRefusalsAsync(source);
         await CopyAsync(source, target, id);
         await RequireRefusalsAsync(target);
@@ -303,7 +303,7 @@ public sealed class DatabaseMoveTests
         await CreateTokenAsync(target, "earlier", "b");
         await TenantCluster.ChangeAsync(source, new SaveQueryOperation(new("b", "all", "SELECT * FROM t")));
         await TenantCluster.ChangeAsync(source, new SaveQueryOperation(new("a", "other", "SELECT 1")));
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         var tokens = await CopyAsync(source, target, id);
 
         await TenantCluster.ChangeAsync(source, new RevokeTokenOperation("leaked"));
@@ -340,7 +340,7 @@ public sealed class DatabaseMoveTests
         await CreateTokenAsync(source, "app", "b");
         await CreateTokenAsync(target, "app");
 
-        var (_, failure) = await ImportAsync(target, await ExportAsync(source, await FenceAsync(source, target)));
+        var (_, failure) = await ImportAsync(target, await ExportAsync(source, await FreezeAsync(source, target)));
 
         failure!.Detail.Should().Contain("\"app\" already exists");
         (await target[0].Moves.ReadAsync("b", default)).Should().Be((null, false, null));
@@ -358,7 +358,7 @@ public sealed class DatabaseMoveTests
         await using var source = await TenantCluster.StartAsync(size: 1);
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
         Done(await WriteAsync(source[0], "key"));
-        var path = await ExportAsync(source, await FenceAsync(source, target));
+        var path = await ExportAsync(source, await FreezeAsync(source, target));
         using (var file = PlainSqlite.Open(path))
         {
             PlainSqlite.Run(file, change);
@@ -369,7 +369,7 @@ public sealed class DatabaseMoveTests
 
     [Scenario]
     [Trait("Suite", "extended")]
-    public async Task Fence_waits_for_the_transaction_with_the_write_lock_and_ends_the_others()
+    public async Task Freeze_waits_for_the_transaction_with_the_write_lock_and_ends_the_others()
     {
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null, size: 1);
@@ -377,11 +377,11 @@ public sealed class DatabaseMoveTests
         using var concurrent = await BeginAsync(TransactionMode.Concurrent, "INSERT INTO t VALUES (100)");
         using var reading = await BeginAsync(TransactionMode.ReadOnly, "SELECT * FROM t");
 
-        var fence = FenceAsync(source, target);
+        var freeze = FreezeAsync(source, target);
         await Task.Delay(TimeSpan.FromSeconds(1), source.Time);
-        fence.IsCompleted.Should().BeFalse();
+        freeze.IsCompleted.Should().BeFalse();
         Done(await locking.CommitAsync(_limit, default));
-        var id = await fence;
+        var id = await freeze;
 
         Failed(await concurrent.CommitAsync(_limit, default)).Code.Should().Be(FailureCode.Moving);
         (await RunAsync(reading, "SELECT * FROM t")).Should().BeNull();
@@ -423,7 +423,7 @@ public sealed class DatabaseMoveTests
         await using var source = await TenantCluster.StartAsync();
         await using var target = await ScenarioCluster.FormAsync(null);
         Done(await WriteAsync(source[0], "key"));
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         await RestartAsync(source);
         await RequireAsync(source, write: FailureCode.Moving, read: null);
         await CopyAsync(source, target, id);
@@ -478,7 +478,7 @@ public sealed class DatabaseMoveTests
         await MoveAsync(source, target);
         Done(await WriteAsync(target[0], "second"));
 
-        var id = await FenceAsync(target, source);
+        var id = await FreezeAsync(target, source);
         await CopyAsync(target, source, id);
         Done(await StepAsync(target, id, MoveStep.Cancel));
         Done(await DeleteAsync(source, id));
@@ -521,7 +521,7 @@ public sealed class DatabaseMoveTests
 
     private static async Task<Guid> MoveAsync(ScenarioCluster source, ScenarioCluster target, bool settles = true)
     {
-        var id = await FenceAsync(source, target);
+        var id = await FreezeAsync(source, target);
         Done(await StepAsync(source, id, MoveStep.Commit, await CopyAsync(source, target, id)));
         Done(await StepAsync(target, id, MoveStep.Activate));
         Done(await DeleteAsync(source, id));
@@ -529,9 +529,9 @@ public sealed class DatabaseMoveTests
         return id;
     }
 
-    private static async Task<Guid> FenceAsync(ScenarioCluster source, ScenarioCluster target)
+    private static async Task<Guid> FreezeAsync(ScenarioCluster source, ScenarioCluster target)
     {
-        var (id, result) = await source[0].Moves.FenceAsync("b", target[0].Topology.ClusterId, Address, Caller.Node, default);
+        var (id, result) = await source[0].Moves.FreezeAsync("b", target[0].Topology.ClusterId, Address, Caller.Node, default);
         Done(result);
         return id;
     }

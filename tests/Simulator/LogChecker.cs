@@ -77,7 +77,11 @@ internal sealed class LogChecker(RandomCluster cluster)
                 continue;
             }
 
-            string?[] names = [write.IdempotencyKey, write.Offline is { IsFence: false } kept ? $"{kept.Number} of {kept.Outbox}" : null];
+            string?[] names =
+            [
+                write.IdempotencyKey,
+                write.Offline is { IsEpochStart: false } kept ? $"{kept.Number} of {kept.Outbox}" : null,
+            ];
             foreach (var name in names.OfType<string>().Where(name => !_names.Add((write.Database, name))))
             {
                 cluster.Fail($"Entry {entry.Index} has the write {name} a second time.");

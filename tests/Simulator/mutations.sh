@@ -52,8 +52,8 @@ mutate hanging-disk-leads Disk/DiskWatch.cs 'bool IsHanging =>' 'bool IsHanging 
 mutate ready-without-vote Replication/Status/NodeReadiness.cs '&& !availability.AwaitsVote' ''
 mutate ready-while-behind Replication/Status/NodeReadiness.cs '&& trips.AreInTime;' ';'
 mutate read-joins-round Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, _round,'
-mutate refusal-without-fence ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(Fence(' \
-  'if (left < TimeSpan.Zero) await AttemptAsync(Fence('
+mutate refusal-without-tombstone ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' \
+  'if (left < TimeSpan.Zero) await AttemptAsync(KeyTombstone('
 mutate failed-key-unused Api/Hrana/UnusedKeys.cs 'key is not null && _keys' 'false && _keys'
 
 # Broken rules of leases.

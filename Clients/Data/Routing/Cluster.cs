@@ -339,7 +339,7 @@ internal sealed class Cluster
     /// <summary>
     /// A write without changes. If it succeeds, no other write with its key ever will; if one has, it gets <c>id_reused</c>.
     /// </summary>
-    public static Call Fence(string database, string id) =>
+    public static Call KeyTombstone(string database, string id) =>
         new(CallKind.Batch, [BoundStatement.Nothing.ForCall()]) { Database = database, Id = id };
 
     /// <summary>The <see cref="Call.TimeoutMs"/> for a time; for null, the longest that the node allows.</summary>
@@ -415,7 +415,7 @@ internal sealed class Cluster
             request = request with { Timeout = left, MayBeDone = true };
             try
             {
-                await AttemptAsync(Fence(call.Database, call.Id), request, streams: false, cancellation).ConfigureAwait(false);
+                await AttemptAsync(KeyTombstone(call.Database, call.Id), request, streams: false, cancellation).ConfigureAwait(false);
             }
             catch (DistDbException used) when (used.Code == ErrorCodes.IdReused)
             {

@@ -132,7 +132,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
     /// <summary>Sends a write without changes that has the commit's key, to any node.</summary>
     private async Task<bool> WasCommittedAsync(CancellationToken cancellation)
     {
-        var write = Cluster.Fence(route.Database, _id.ToString());
+        var write = Cluster.KeyTombstone(route.Database, _id.ToString());
         try
         {
             await route.SendAsync(write, timeout, cancellation, waitsForLock: true).ConfigureAwait(false);

@@ -48,8 +48,8 @@ internal static class MoveEndpoints
         const string Example = """{"step": "cancel", "id": "0198c0de-0000-7000-8000-000000000000"}""";
         var request = await JsonBody.ReadAsync(context, ApiJsonContext.Default.MoveRequest, Example);
         var name = ReadName(database);
-        var destination = request.Step == MoveRequest.Fence ? $" to cluster {request.OtherCluster} at {ReadAddress(request.Address)}" : "";
-        var (id, result) = await (request is { Step: MoveRequest.Fence } ? FenceAsync() : SubmitAsync());
+        var destination = request.Step == MoveRequest.Freeze ? $" to cluster {request.OtherCluster} at {ReadAddress(request.Address)}" : "";
+        var (id, result) = await (request is { Step: MoveRequest.Freeze } ? FreezeAsync() : SubmitAsync());
         Audit(id);
         return result is WriteResult.Done { Index: var index }
             ? Results.Json(new MoveStepAnswer(id, index.Value), ApiJsonContext.Default.MoveStepAnswer)
@@ -59,11 +59,11 @@ internal static class MoveEndpoints
         void Audit(Guid? move) =>
             context.Features.Set(new AuditLog.Detail($"{request.Step} of move {move?.ToString() ?? "(new)"}{destination}"));
 
-        Task<(Guid, WriteResult)> FenceAsync()
+        Task<(Guid, WriteResult)> FreezeAsync()
         {
             Audit(move: null);
             return request.OtherCluster is { } target && target != topology.ClusterId
-                ? moves.FenceAsync(
+                ? moves.FreezeAsync(
                     name,
                     target,
                     ReadAddress(request.Address),
@@ -185,9 +185,9 @@ internal sealed record MoveAnswer(string Database, Guid Cluster, bool Exists, st
 
 /// <summary>The body of <c>POST /moves/{database}</c>.</summary>
 /// <param name="Step">One of the constants.</param>
-/// <param name="Id">The id of the move; not for a fence, which begins one.</param>
-/// <param name="OtherCluster">For a fence, the id of the target.</param>
-/// <param name="Address">For a fence, the target's nodes as clients reach them, separated by commas.</param>
+/// <param name="Id">The id of the move; not for a write freeze, which begins one.</param>
+/// <param name="OtherCluster">For a write freeze, the id of the target.</param>
+/// <param name="Address">For a write freeze, the target's nodes as clients reach them, separated by commas.</param>
 /// <param name="Tokens">For a commit, <see cref="ArrivalAnswer.Tokens"/>.</param>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
 internal sealed record MoveRequest(
@@ -198,7 +198,7 @@ internal sealed record MoveRequest(
     IReadOnlyList<string>? Tokens = null
 )
 {
-    public const string Fence = "fence";
+    public const string Freeze = "fence";
     public const string Cancel = "cancel";
     public const string Commit = "commit";
     public const string Activate = "activate";

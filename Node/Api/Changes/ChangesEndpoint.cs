@@ -102,7 +102,8 @@ internal static class ChangesEndpoint
         {
             var isFromNow = request.From is null;
             if (
-                (await changes.AdmitAsync(_database, end) ?? await moves.FindRefusalAsync(_database, passesFence: true, end)) is { } refusal
+                (await changes.AdmitAsync(_database, end) ?? await moves.FindRefusalAsync(_database, passesFreeze: true, end)) is
+                { } refusal
             )
             {
                 await Problem.AnswerAsync(context, refusal);

@@ -39,7 +39,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             + "again. If this is another request, it had no effect, and needs its own key."
     );
 
-    private static readonly Failure _fenced = new(
+    private static readonly Failure _keyHasTombstone = new(
         FailureCode.TransactionLost,
         "The transaction was rolled back, because an earlier attempt of this request could not reach its node. Run it again."
     );
@@ -96,15 +96,15 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
     private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
 
-    private UnusedKeys Unused => field ??= new(FenceAsync);
+    private UnusedKeys Unused => field ??= new(WriteTombstoneAsync);
 
     /// <summary>Makes the errors of a request final; see <see cref="UnusedKeys"/>. Call it after the last statement.</summary>
     /// <exception cref="RequestRejectedException">That is not possible now.</exception>
     public Task SettleAsync(HranaRequest request)
     {
-        if (Unused.IsFenceDue && _transaction is not null && (_commitKey is not null || _mayBeOutside))
+        if (Unused.IsTombstoneDue && _transaction is not null && (_commitKey is not null || _mayBeOutside))
         {
-            // Its end was skipped, or its BEGIN has a condition. It may have the write lock, for which the fence would wait.
+            // Its end was skipped, or its BEGIN has a condition. It may have the write lock, for which the tombstone would wait.
             Lose(_ended, isReported: _mayDiffer);
         }
 
@@ -211,7 +211,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return;
         }
 
-        var result = await FenceAsync(request.Key, request);
+        var result = await WriteTombstoneAsync(request.Key, request);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             var isCommitted = failure.Code == FailureCode.IdReused;
@@ -328,7 +328,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             hasNext = statements.MoveNext();
             if ((await ExecuteAsync(statement, request.At(i) with { HasMore = hasNext })).Failure is { } failure)
             {
-                // Another attempt may get past this statement. It then stops at the first write that has a fence.
+                // Another attempt may get past this statement. It then stops at the first write that has a tombstone.
                 for (var isOpen = !IsAutocommit; key is null && hasNext && request.Key is not null; hasNext = statements.MoveNext())
                 {
                     var later = new StatementShape(statements.Current.Text);
@@ -401,7 +401,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     /// <summary>
     /// The key that a statement of the open transaction has in an attempt that is outside of it; null if there is none. Without a
-    /// fence, that attempt would commit the statement alone, although this one rolls it back or commits it too.
+    /// tombstone, that attempt would commit the statement alone, although this one rolls it back or commits it too.
     /// </summary>
     private string? KeyOutside(StatementShape statement, HranaRequest request) =>
         _mayBeOutside && !IsAutocommit ? KeyOf(statement, request, isSkipped: true, isOpen: false) : null;
@@ -429,7 +429,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     }
 
     /// <summary>Sends a write without changes. If it succeeds, no other write with its key ever will.</summary>
-    private Task<WriteResult> FenceAsync(string key, HranaRequest request) =>
+    private Task<WriteResult> WriteTombstoneAsync(string key, HranaRequest request) =>
         backend.WriteAsync(
             NewWrite(request) with
             {
@@ -440,9 +440,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             request
         );
 
-    /// <summary>Finds out why a key is used up. Only a fence is taken for the repetition of a fence.</summary>
+    /// <summary>Finds out why a key is used up. Only a tombstone is taken for the repetition of a tombstone.</summary>
     private async Task<Failure> ExplainUsedKeyAsync(string key, HranaRequest request) =>
-        await FenceAsync(key, request) switch
+        await WriteTombstoneAsync(key, request) switch
         {
             WriteResult.NotDone { Failure.Code: FailureCode.IdReused } => _committedEarlier,
             WriteResult.NotDone { Failure: var failure } => failure,
@@ -692,10 +692,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, refusal);
         }
 
-        // Also if it fails, because the transaction's COMMIT must then get a fence.
+        // Also if it fails, because the transaction's COMMIT must then get a tombstone.
         var mayWrite = begin.Mode != TransactionMode.ReadOnly;
         (_commitKey, _mayDiffer, _mayBeOutside) = (mayWrite ? request.StatementKey : null, false, false);
-        if (_commitKey is not null && await Unused.FenceAsync(request) is { } unsettled)
+        if (_commitKey is not null && await Unused.WriteTombstonesAsync(request) is { } unsettled)
         {
             return (null, unsettled);
         }
@@ -754,7 +754,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             case (WriteResult.NotDone { Failure.Code: FailureCode.IdReused }, var key):
                 // Only one attempt can continue a baton's transaction. So its key was used by FindEarlierCommitAsync, not by a commit.
-                return (null, key is null ? _fenced : await ExplainUsedKeyAsync(key, request));
+                return (null, key is null ? _keyHasTombstone : await ExplainUsedKeyAsync(key, request));
             case (WriteResult.NotDone { Failure: var failure }, _):
                 return (null, failure);
             case (WriteResult.Done { Results: [] }, var key):
@@ -799,7 +799,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             WriteResult.Done { Results: var results } => (results[^1], null),
 
-            // After a fence, the statement cannot be committed. In a transaction, it most likely gets the same error as before.
+            // After a tombstone, the statement cannot be committed. In a transaction, it most likely gets the same error as before.
             WriteResult.NotDone { Failure: var failure }
                 when request.Key is not null && (failure.Code == FailureCode.TooLarge || ReferenceEquals(failure, _failedEarlier)) =>
                 await _session.RunAsTransactionAsync(
@@ -814,7 +814,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     private async Task<WriteResult> WriteAsync(WriteCommand write, HranaRequest request)
     {
-        if (request.Key is not null && await Unused.FenceAsync(request) is { } unsettled)
+        if (request.Key is not null && await Unused.WriteTombstonesAsync(request) is { } unsettled)
         {
             return new WriteResult.NotDone(unsettled);
         }

@@ -7,10 +7,11 @@ namespace DistDb.Node.Api.Hrana;
 /// <summary>
 /// The keys of a request's writes that this attempt has skipped, or that have failed. Another attempt of the request may come to another
 /// result there: it may be the client's next one, or wait in a node that is frozen. It would then take the other branch of a batch, so both
-/// would be applied. So this attempt uses these keys up, with a *fence*, before it writes anything else, and before its final answer.
+/// would be applied. So this attempt uses these keys up, with a *key tombstone*, before it writes anything else, and before its final
+/// answer.
 /// </summary>
-/// <param name="fence">Sends a write without changes that has a key.</param>
-internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> fence)
+/// <param name="writeTombstone">Sends a write without changes that has a key.</param>
+internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> writeTombstone)
 {
     /// <summary>To send the request again would not help: the write may fail again, precisely because it was executed.</summary>
     private static readonly Failure _overtaken = new(
@@ -30,8 +31,8 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> f
     // Why the outcomes of its statements must not be reported.
     private Failure? _rejection;
 
-    /// <summary>Whether <see cref="EndAsync"/> has a fence to send.</summary>
-    public bool IsFenceDue => _keys.Count > 0;
+    /// <summary>Whether <see cref="EndAsync"/> has a tombstone to send.</summary>
+    public bool IsTombstoneDue => _keys.Count > 0;
 
     /// <summary>Takes note of a statement that was not executed.</summary>
     /// <param name="key">The key of the write or commit that it would have been; null if it is neither.</param>
@@ -54,8 +55,8 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> f
     }
 
     /// <summary>
-    /// A transaction begins. If it does not use its key, that gets a fence before any later write or fence: in another attempt, the
-    /// transaction may last longer, and include that write. A request that only reads still needs no fence.
+    /// A transaction begins. If it does not use its key, that gets a tombstone before any later write or tombstone: in another attempt, the
+    /// transaction may last longer, and include that write. A request that only reads still needs no tombstone.
     /// </summary>
     /// <param name="key">The key of its commit; null if it has none.</param>
     public void Begin(string? key) => _begun = key ?? _begun;
@@ -67,8 +68,8 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> f
         _begun = null;
     }
 
-    /// <summary>Sends the fences before a write or transaction. Returns null, or why that must not begin.</summary>
-    public async ValueTask<Failure?> FenceAsync(HranaRequest request)
+    /// <summary>Sends the tombstones before a write or transaction. Returns null, or why that must not begin.</summary>
+    public async ValueTask<Failure?> WriteTombstonesAsync(HranaRequest request)
     {
         if (_begun is not null && _halt is null && !_keys.Contains(_begun))
         {
@@ -78,7 +79,7 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> f
         _begun = null;
         for (var i = 0; _rejection is null && i < _keys.Count; i++)
         {
-            if (await fence(_keys[i], request) is WriteResult.NotDone { Failure: var failure })
+            if (await writeTombstone(_keys[i], request) is WriteResult.NotDone { Failure: var failure })
             {
                 _halt = _rejection = failure.Code switch
                 {
@@ -98,12 +99,12 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> f
         return _halt;
     }
 
-    /// <summary>Sends the fences before the response.</summary>
+    /// <summary>Sends the tombstones before the response.</summary>
     /// <exception cref="RequestRejectedException">The errors in the response might not remain true.</exception>
     public async Task EndAsync(HranaRequest request)
     {
-        _begun = IsFenceDue ? _begun : null;
-        _ = await FenceAsync(request);
+        _begun = IsTombstoneDue ? _begun : null;
+        _ = await WriteTombstonesAsync(request);
         var rejection = _rejection;
         (_halt, _rejection) = (null, null);
         if (rejection is not null)
@@ -114,7 +115,7 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> f
 
     /// <summary>
     /// Whether an error is about the statement or the data. After the others, clients may send the request again, so the statement gets no
-    /// fence. That would also wait for the same majority or lock.
+    /// tombstone. That would also wait for the same majority or lock.
     /// </summary>
     private static bool IsFinal(Failure failure) =>
         failure.Code

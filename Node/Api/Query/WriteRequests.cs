@@ -88,7 +88,7 @@ internal sealed class WriteRequests(
         if (request.IsDetached)
         {
             // The leader rejects it too, but a client that does not wait would never learn that all its writes are dropped.
-            if (write.Operation is null && await moves.FindRefusalAsync(write.Database, passesFence: false, cancellation) is { } moving)
+            if (write.Operation is null && await moves.FindRefusalAsync(write.Database, passesFreeze: false, cancellation) is { } moving)
             {
                 return QueryOutcome.Fail(moving);
             }

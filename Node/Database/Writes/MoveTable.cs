@@ -45,7 +45,7 @@ internal sealed class MoveTable(Connection connection)
         var move = Committed.GetValueOrDefault(name);
         var isAllowed = operation switch
         {
-            MoveOperation { Step: MoveStep.Fence } => move is null,
+            MoveOperation { Step: MoveStep.Freeze } => move is null,
             MoveOperation { Step: MoveStep.Cancel or MoveStep.Commit, Id: var id } => Is(id, MoveState.Leaving),
             MoveOperation { Step: MoveStep.Activate, Id: var id } => Is(id, MoveState.Arriving),
             MoveOperation { Step: MoveStep.Forget, Id: var id } => Is(id, MoveState.Moved) && !exists,

@@ -123,7 +123,7 @@ internal sealed class OperationExecutor(ClusterState state)
     {
         switch (move.Step)
         {
-            case MoveStep.Fence when !state.Registry.Contains(move.Name):
+            case MoveStep.Freeze when !state.Registry.Contains(move.Name):
                 return new(FailureCode.NoSuchDatabase, $"The database \"{move.Name}\" does not exist.");
             case MoveStep.Commit when !state.Tokens.Committed.OnlyFor(move.Name).Select(t => t.Id).ToHashSet().SetEquals(move.TokenIds):
                 return new(

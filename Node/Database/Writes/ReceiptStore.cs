@@ -45,18 +45,18 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
     public bool Accepts(OfflineContext write)
     {
         var outbox = write.Outbox.ToByteArray();
-        var (fence, settled) = ReadOutbox(outbox);
-        return write.IsAccepted(fence, settled, number => List(outbox, number, number).Count > 0);
+        var (epoch, settled) = ReadOutbox(outbox);
+        return write.IsAccepted(epoch, settled, number => List(outbox, number, number).Count > 0);
     }
 
-    /// <summary>Records a fence, or a write that has succeeded.</summary>
+    /// <summary>Records an epoch start, or a write that has succeeded.</summary>
     public void Store(WriteCommand command, EntryContext entry)
     {
         var write = command.Offline!;
         var outbox = write.Outbox.ToByteArray();
-        _storeOutbox.Bind(1, outbox).Bind(2, write.IsFence ? write.Epoch : 0).Bind(3, write.Settled).Run();
+        _storeOutbox.Bind(1, outbox).Bind(2, write.IsEpochStart ? write.Epoch : 0).Bind(3, write.Settled).Run();
         _trim.Bind(1, outbox).Bind(2, write.Settled).Bind(3, write.Seen).Run();
-        if (!write.IsFence)
+        if (!write.IsEpochStart)
         {
             _add.Bind(1, outbox).Bind(2, write.Number).Bind(3, write.TimeMs is null ? RequestOf(command) : 0).Bind(4, entry.TimeMs).Run();
         }
@@ -66,8 +66,8 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
     public OutboxReceipts Read(Guid id)
     {
         var outbox = id.ToByteArray();
-        var (fence, settled) = ReadOutbox(outbox);
-        return new(fence, settled, List(outbox, 0, long.MaxValue));
+        var (epoch, settled) = ReadOutbox(outbox);
+        return new(epoch, settled, List(outbox, 0, long.MaxValue));
     }
 
     public void Dispose()
@@ -78,7 +78,7 @@ internal sealed class ReceiptStore(Connection connection) : IDisposable
         }
     }
 
-    private (long Fence, long Settled) ReadOutbox(byte[] outbox)
+    private (long Epoch, long Settled) ReadOutbox(byte[] outbox)
     {
         var state = _readOutbox.Bind(1, outbox).Step() ? (_readOutbox.Integer(0), _readOutbox.Integer(1)) : default;
         _readOutbox.Reset();

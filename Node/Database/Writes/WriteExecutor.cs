@@ -34,9 +34,9 @@ internal sealed class WriteExecutor(
                 : ExecuteOperation(entry, command, operation, ordinal, rights);
         }
 
-        if (command.Offline is { IsFence: true })
+        if (command.Offline is { IsEpochStart: true })
         {
-            return ExecuteFence(entry, command, ordinal);
+            return StartEpoch(entry, command, ordinal);
         }
 
         if (command.Offline is { } offline && (rights.IsTentative ? _receipts.IsDecided(offline) : !_receipts.Accepts(offline)))
@@ -94,9 +94,9 @@ internal sealed class WriteExecutor(
                 : new WriteOutcome.Succeeded([], write.Effect);
         }
 
-        if (command.Offline is { IsFence: true })
+        if (command.Offline is { IsEpochStart: true })
         {
-            return ExecuteFence(entry, command, ordinal);
+            return StartEpoch(entry, command, ordinal);
         }
 
         try
@@ -177,12 +177,12 @@ internal sealed class WriteExecutor(
         return new WriteOutcome.Succeeded([], default);
     }
 
-    private WriteOutcome.Succeeded ExecuteFence(EntryContext entry, WriteCommand fence, int ordinal)
+    private WriteOutcome.Succeeded StartEpoch(EntryContext entry, WriteCommand epochStart, int ordinal)
     {
         savepoint.Begin(ordinal);
-        _receipts.Store(fence, entry);
+        _receipts.Store(epochStart, entry);
         savepoint.Release(entry);
-        return new([_receipts.Read(fence.Offline!.Outbox).ToResult()], default);
+        return new([_receipts.Read(epochStart.Offline!.Outbox).ToResult()], default);
     }
 
     private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)

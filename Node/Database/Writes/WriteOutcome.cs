@@ -12,7 +12,7 @@ internal abstract record WriteOutcome
     /// <param name="Effect">The effect, which must be the same on every replica.</param>
     public sealed record Succeeded(IReadOnlyList<StatementResult> Results, WriteEffect Effect) : WriteOutcome
     {
-        /// <summary>The kind of write; null for an operation or a fence.</summary>
+        /// <summary>The kind of write; null for an operation or an epoch start.</summary>
         public StatementSummary? Summary { get; init; }
 
         /// <summary>Whether it is a transaction whose statements only read.</summary>

@@ -16,7 +16,7 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// <summary>Counts the rows of a statement while they are collected; null if <see cref="ResultBytesMax"/> is reserved.</summary>
     public MemoryReservation? ResultMemory { get; init; }
 
-    /// <summary>Whether it is executed on a tentative copy, where fences do not apply, and it leaves no receipt.</summary>
+    /// <summary>Whether it is executed on a tentative copy, where epochs do not apply, and it leaves no receipt.</summary>
     public bool IsTentative { get; init; }
 
     /// <summary>Whether the results of all its inserts get their <see cref="StatementResult.Keys"/>.</summary>

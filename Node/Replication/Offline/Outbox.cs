@@ -10,8 +10,9 @@ namespace DistDb.Node.Replication.Offline;
 /// answers mean, and has no clock or network. Thread safe. Changes are on disk before they take effect.
 /// <para>Why each write is executed exactly once:</para>
 /// <list type="number">
-/// <item>A round begins with a fence. After it, the leader rejects everything that was sent before, also by an earlier process.</item>
-/// <item>The fence returns the receipts, so the outbox knows which of its writes were executed. It sends the others, once.</item>
+/// <item>A round begins with an epoch start. After it, the leader rejects everything that was sent before, also by an earlier
+/// process.</item>
+/// <item>The epoch start returns the receipts, so the outbox knows which of its writes were executed. It sends the others, once.</item>
 /// <item>A receipt is deleted only after its write has left the disk (<see cref="OfflineContext.Settled"/>).</item>
 /// </list>
 /// <para>Each write names the one before it, so none overtakes a write that has failed. If a client repeats a first attempt whose outcome
@@ -299,8 +300,10 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Begins a round. Send its fence, then the result of <see cref="Reconcile"/>, and call <see cref="EndRound"/>.</summary>
-    /// <returns>The fence; null if no round is due.</returns>
+    /// <summary>
+    /// Begins a round. Send its epoch start, then the result of <see cref="Reconcile"/>, and call <see cref="EndRound"/>.
+    /// </summary>
+    /// <returns>The epoch start; null if no round is due.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public WriteCommand? BeginRound(string database)
     {
@@ -318,18 +321,18 @@ internal sealed class Outbox : IDisposable
         }
     }
 
-    /// <summary>Removes the writes that a fence has found to be executed.</summary>
-    /// <param name="fence">The fence.</param>
+    /// <summary>Removes the writes that an epoch start has found to be executed.</summary>
+    /// <param name="epochStart">The epoch start.</param>
     /// <param name="receipts">Its result.</param>
     /// <param name="now">The time of conflicts.</param>
     /// <returns>The writes to send, in order.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public List<OfflineWrite> Reconcile(WriteCommand fence, OutboxReceipts receipts, DateTimeOffset now)
+    public List<OfflineWrite> Reconcile(WriteCommand epochStart, OutboxReceipts receipts, DateTimeOffset now)
     {
         lock (_lock)
         {
-            var (queue, context) = (_queues[fence.Database], fence.Offline!);
-            var highest = Math.Max(receipts.Fence, receipts.Settled);
+            var (queue, context) = (_queues[epochStart.Database], epochStart.Offline!);
+            var highest = Math.Max(receipts.Epoch, receipts.Settled);
             if (highest > context.Epoch)
             {
                 // An earlier process has used numbers that the store does not know.
@@ -358,7 +361,7 @@ internal sealed class Outbox : IDisposable
                 }
             }
 
-            Settle(fence.Database, [.. committed], [.. changed]);
+            Settle(epochStart.Database, [.. committed], [.. changed]);
             return IsBlocked(queue) || queue.HasDoubts ? [] : CreateBatch(queue, context.Epoch);
         }
     }
@@ -603,7 +606,7 @@ internal sealed class Outbox : IDisposable
         /// <summary>Whether it has a round.</summary>
         public bool IsSending { get; set; }
 
-        /// <summary>Whether a waiting write may have been executed, which the next fence will show.</summary>
+        /// <summary>Whether a waiting write may have been executed, which the next epoch start will show.</summary>
         public bool HasDoubts { get; set; }
 
         /// <summary>Why the last round must be repeated, or null.</summary>

@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Offline;
 /// Submits the <see cref="Outbox"/> while this node reaches a majority: for each database one round after the other. Like
 /// <see cref="OfflineWriter"/>, it continues in the caller's context.
 /// </summary>
-/// <param name="requestTimeout">The time limit of a fence, and the shortest one of a write.</param>
+/// <param name="requestTimeout">The time limit of an epoch start, and the shortest one of a write.</param>
 internal sealed partial class OutboxSubmitter(
     Outbox outbox,
     OfflineService host,
@@ -76,15 +76,15 @@ internal sealed partial class OutboxSubmitter(
     {
         // The caller must not wait for the disk.
         await Task.Yield();
-        if (outbox.BeginRound(database) is not { } fence)
+        if (outbox.BeginRound(database) is not { } epochStart)
         {
             return;
         }
 
         var databaseId = host.IdOf(database);
-        var answer = await host.QueueAsync(fence, requestTimeout);
+        var answer = await host.QueueAsync(epochStart, requestTimeout);
         var (committed, failed, failure) = answer is WriteResult.Done { Results: [var receipts] }
-            ? await SendAsync(outbox.Reconcile(fence, OutboxReceipts.Of(receipts), runtime.Time.GetUtcNow()))
+            ? await SendAsync(outbox.Reconcile(epochStart, OutboxReceipts.Of(receipts), runtime.Time.GetUtcNow()))
             : ([], null, ((WriteResult.NotDone)answer).Failure);
         // A later database with this name may already have writes here.
         if (failed is null && failure?.Code == FailureCode.NoSuchDatabase && databaseId == host.IdOf(database))
@@ -131,7 +131,7 @@ internal sealed partial class OutboxSubmitter(
             answers.Add(host.QueueAsync(write.Command, write.Timeout > requestTimeout ? write.Timeout : requestTimeout));
         }
 
-        // The writes after a failed one fail too, or the next fence finds them.
+        // The writes after a failed one fail too, or the next epoch start finds them.
         foreach (var (i, answer) in answers.Index())
         {
             if (await answer is WriteResult.NotDone { Failure: var failure })

@@ -135,7 +135,7 @@ internal sealed class LeaderTransactions(
             {
                 // A transaction with the write lock would delay the copy of a database that is being moved, and could never commit.
                 var (caller, database) = (transaction.Start.Caller, transaction.Start.Database);
-                if ((authority.Check(caller) ?? authority.CheckMove(database, passesFence: caller.Client is null)) is { } refusal)
+                if ((authority.Check(caller) ?? authority.CheckMove(database, passesFreeze: caller.Client is null)) is { } refusal)
                 {
                     Abort(transaction, refusal);
                 }

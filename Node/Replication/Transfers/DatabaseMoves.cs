@@ -46,16 +46,16 @@ internal sealed class DatabaseMoves(
     /// Like <see cref="Authority.CheckMove"/>, for a request that does not wait for other nodes. Before it refuses, it catches up if it
     /// can: a node that lags may know only a move that was cancelled since, or that of an earlier database with this name.
     /// </summary>
-    public async ValueTask<Failure?> FindRefusalAsync(string name, bool passesFence, CancellationToken cancellationToken)
+    public async ValueTask<Failure?> FindRefusalAsync(string name, bool passesFreeze, CancellationToken cancellationToken)
     {
-        if (authority.CheckMove(name, passesFence) is null)
+        if (authority.CheckMove(name, passesFreeze) is null)
         {
             return null;
         }
 
         // Without a majority, the last known state is the best answer.
         _ = await barrier.WaitAsync(DatabaseName.Cluster, new(IsStrong: true), runtime.Time.DeadlineAfter(_catchUpMax), cancellationToken);
-        return authority.CheckMove(name, passesFence);
+        return authority.CheckMove(name, passesFreeze);
     }
 
     /// <summary>Stops the writes of clients to a database.</summary>
@@ -63,9 +63,9 @@ internal sealed class DatabaseMoves(
     /// <param name="target">The id of the cluster that it moves to.</param>
     /// <param name="address">The <see cref="DatabaseMove.Address"/>.</param>
     /// <param name="caller">The client.</param>
-    /// <param name="cancellationToken">Cancels the wait, not the fence.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the write freeze.</param>
     /// <returns>The id of the new move, and the result. No client chooses the id, so that a delayed request cannot revive a move.</returns>
-    public async Task<(Guid Id, WriteResult Result)> FenceAsync(
+    public async Task<(Guid Id, WriteResult Result)> FreezeAsync(
         string name,
         Guid target,
         string address,
@@ -74,18 +74,20 @@ internal sealed class DatabaseMoves(
     )
     {
         // While this one has the write lock, no client's transaction has it: those that wait have done nothing, and can begin at the
-        // target. If the lock is not available in time, the fence rolls back its owner, which is just as safe.
+        // target. If the lock is not available in time, the write freeze rolls back its owner, which is just as safe.
         using var lockHolder = transactions.Open(new() { Database = name, Mode = Data.Core.TransactionMode.Immediate }, out _);
         if (lockHolder is not null)
         {
             _ = await lockHolder.BeginAsync(requestTimeout, cancellationToken);
         }
 
-        var fence = new MoveOperation(name, runtime.NewGuid(), MoveStep.Fence) { OtherCluster = target, Address = address };
-        return (fence.Id, await writer.SubmitAsync(fence, caller, cancellationToken));
+        var freeze = new MoveOperation(name, runtime.NewGuid(), MoveStep.Freeze) { OtherCluster = target, Address = address };
+        return (freeze.Id, await writer.SubmitAsync(freeze, caller, cancellationToken));
     }
 
-    /// <summary>Copies a fenced database with all writes that it will ever have under this fence, as a <see cref="MoveFile"/>.</summary>
+    /// <summary>
+    /// Copies a frozen database with all writes that it will ever have under this write freeze, as a <see cref="MoveFile"/>.
+    /// </summary>
     /// <param name="name">The database.</param>
     /// <param name="id">The id of its move.</param>
     /// <param name="path">The file to create. Temporary files are left in its folder.</param>
@@ -98,11 +100,11 @@ internal sealed class DatabaseMoves(
         var (move, _, unknown) = await ReadAsync(name, cancellationToken);
         if (unknown is not null || move is not { State: MoveState.Leaving } || move.Id != id)
         {
-            return unknown ?? new(FailureCode.Conflict, $"The database \"{name}\" has no fence with this id. Nothing was done.");
+            return unknown ?? new(FailureCode.Conflict, $"The database \"{name}\" has no write freeze with this id. Nothing was done.");
         }
 
-        // The fence is an entry of another lane, so a batch that began before it can be committed after it. This write of the node itself
-        // comes after that batch, and all later batches know the fence.
+        // The write freeze is an entry of another lane, so a batch that began before it can be committed after it. This write of the node
+        // itself comes after that batch, and all later batches know the write freeze.
         var last = new WriteCommand
         {
             Database = name,

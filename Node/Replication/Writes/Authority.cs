@@ -43,13 +43,15 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
 
     /// <summary>Like <see cref="Check(Caller, string?, long?)"/>, for a caller that writes or may write.</summary>
     public Failure? CheckWriter(Caller caller, string database, long? asOf) =>
-        CheckToken(caller, database) ?? CheckMove(database, passesFence: caller.Client is null) ?? CheckCreation(database, asOf);
+        CheckToken(caller, database) ?? CheckMove(database, passesFreeze: caller.Client is null) ?? CheckCreation(database, asOf);
 
     /// <summary>Why the move of a database forbids its use in this cluster, or null.</summary>
     /// <param name="database">The database; null for none.</param>
-    /// <param name="passesFence">True for reads, and for the node's own writes, which change no rows of clients.</param>
-    public Failure? CheckMove(string? database, bool passesFence = true) =>
-        database is not null && applied.Rules.Moves.TryGetValue(database, out var move) && !(passesFence && move.State == MoveState.Leaving)
+    /// <param name="passesFreeze">True for reads, and for the node's own writes, which change no rows of clients.</param>
+    public Failure? CheckMove(string? database, bool passesFreeze = true) =>
+        database is not null
+        && applied.Rules.Moves.TryGetValue(database, out var move)
+        && !(passesFreeze && move.State == MoveState.Leaving)
             ? move.RefusalOf(database)
             : null;
 

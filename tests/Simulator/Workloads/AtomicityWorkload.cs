@@ -95,8 +95,8 @@ internal sealed class AtomicityWorkload : Workload
         var outcome = OutcomeOf(result);
         if (outcome == Outcome.Unknown || Random.Next(4) == 0)
         {
-            var fence = RandomCluster.Write(_database, "SELECT 1") with { IsTransaction = true, IdempotencyKey = key };
-            var found = await SendAsync(fence, FailureCode.IdReused) switch
+            var tombstone = RandomCluster.Write(_database, "SELECT 1") with { IsTransaction = true, IdempotencyKey = key };
+            var found = await SendAsync(tombstone, FailureCode.IdReused) switch
             {
                 WriteResult.Done => Outcome.NotDone,
                 WriteResult.NotDone { Failure.Code: FailureCode.IdReused } => Outcome.Done,

@@ -125,16 +125,16 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
     /// <summary>The source's steps of a move, while clients write. No write may be missing from the copy.</summary>
     private async Task<bool> TryMoveAwayAsync()
     {
-        var fence = new MoveOperation(Name, new($"{Cluster.NextNumber():x32}"), MoveStep.Fence) { Address = "http://target" };
+        var freeze = new MoveOperation(Name, new($"{Cluster.NextNumber():x32}"), MoveStep.Freeze) { Address = "http://target" };
         var isCopied = false;
         var writers = Task.WhenAll(WriteAsync(), WriteAsync(), WriteAsync());
-        var copied = await TryAsync(RandomCluster.Write(fence)) ? await TryCopyAsync(fence.Id) : null;
+        var copied = await TryAsync(RandomCluster.Write(freeze)) ? await TryCopyAsync(freeze.Id) : null;
         isCopied = true;
         var areOutcomesKnown = (await writers).All(isKnown => isKnown);
         if (
             copied is not { } number
             || !await ShowsAsync(number)
-            || !await TryAsync(RandomCluster.Write(fence with { Step = MoveStep.Commit }))
+            || !await TryAsync(RandomCluster.Write(freeze with { Step = MoveStep.Commit }))
         )
         {
             return false;
@@ -145,8 +145,8 @@ internal sealed class DatabaseWorkload(RandomCluster cluster) : Workload(cluster
         var result = await process.RequestAsync(node => Cluster.ReadAsync(node, Name, Read, Cluster.DrawLinearizable()));
         Require(result is not QueryResult.Done, $"Node {process.Id} has read the moved database {Name}.");
         Cluster.Judge(process, Read, (result as QueryResult.NotDone)?.Failure, FailureCode.Moved, FailureCode.Moving);
-        return await TryAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: false) { Move = fence.Id }))
-            && await TryAsync(RandomCluster.Write(fence with { Step = MoveStep.Forget }))
+        return await TryAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: false) { Move = freeze.Id }))
+            && await TryAsync(RandomCluster.Write(freeze with { Step = MoveStep.Forget }))
             && areOutcomesKnown;
 
         async Task<bool> WriteAsync()

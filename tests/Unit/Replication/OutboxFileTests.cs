@@ -34,7 +34,7 @@ public sealed class OutboxFileTests : IDisposable
     }
 
     [Fact]
-    public void A_blocked_write_that_may_be_executed_can_be_discarded_only_after_a_fence()
+    public void A_blocked_write_that_may_be_executed_can_be_discarded_only_after_a_new_epoch()
     {
         using var outbox = Open();
         var late = Begin(outbox, "late");
@@ -42,9 +42,9 @@ public sealed class OutboxFileTests : IDisposable
         outbox.TryAdd(late, isInDoubt: true).Should().BeTrue();
 
         outbox.Discard("main", "late")!.Code.Should().Be(FailureCode.Conflict);
-        var fence = outbox.BeginRound("main")!;
+        var epochStart = outbox.BeginRound("main")!;
         outbox.Discard("main", "late")!.Code.Should().Be(FailureCode.Conflict);
-        outbox.Reconcile(fence, ReceiptsOf(fence), DateTimeOffset.UnixEpoch).Should().BeEmpty("it is blocked");
+        outbox.Reconcile(epochStart, ReceiptsOf(epochStart), DateTimeOffset.UnixEpoch).Should().BeEmpty("it is blocked");
         outbox.EndRound("main", [], rejected: null, obstacle: null);
 
         outbox.FindDue().Should().BeEmpty();
@@ -115,12 +115,12 @@ public sealed class OutboxFileTests : IDisposable
     private static void Reject(Outbox outbox, OfflineWrite write)
     {
         outbox.TryAdd(write, isInDoubt: false).Should().BeTrue();
-        var fence = outbox.BeginRound("main")!;
-        var sent = outbox.Reconcile(fence, ReceiptsOf(fence), DateTimeOffset.UnixEpoch).Single();
+        var epochStart = outbox.BeginRound("main")!;
+        var sent = outbox.Reconcile(epochStart, ReceiptsOf(epochStart), DateTimeOffset.UnixEpoch).Single();
         outbox.EndRound("main", [], sent with { Conflict = new(_violation, DateTimeOffset.UnixEpoch) }, obstacle: null);
     }
 
-    private static OutboxReceipts ReceiptsOf(WriteCommand fence) => new(fence.Offline!.Epoch, fence.Offline.Settled, []);
+    private static OutboxReceipts ReceiptsOf(WriteCommand epochStart) => new(epochStart.Offline!.Epoch, epochStart.Offline.Settled, []);
 
     private Outbox Open() => new(new OutboxFile(FilePath, _folder.Create), new());
 }

@@ -306,22 +306,22 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Fact]
-    public async Task Commit_whose_key_was_fenced_is_not_reported_as_committed()
+    public async Task Commit_whose_key_has_a_tombstone_is_not_reported_as_committed()
     {
-        var stream = await OpenAsync("fenced");
+        var stream = await OpenAsync("tombstone");
         await ExecuteAsync(stream, "BEGIN", "INSERT INTO t VALUES (1)");
         var stale = stream.Baton;
         await ExecuteAsync(stream, "ROLLBACK");
 
         // Like a node that cannot reach a stream's owner, the node of an outdated baton uses up the key.
-        (await new HranaClient(stream.Node, "fenced") { Baton = stale, Key = "key" }.ExecuteAsync("COMMIT")).Should().Contain(Ended);
+        (await new HranaClient(stream.Node, "tombstone") { Baton = stale, Key = "key" }.ExecuteAsync("COMMIT")).Should().Contain(Ended);
         stream.Baton = null;
         await ExecuteAsync(stream, "BEGIN", "INSERT INTO t VALUES (2)");
         stream.Key = "key";
 
         (await stream.ExecuteAsync("COMMIT")).Should().Contain("rolled back").And.NotContain("has committed");
 
-        (await new HranaClient(stream.Node, "fenced").ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+        (await new HranaClient(stream.Node, "tombstone").ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
     }
 
     [Fact]

@@ -131,18 +131,18 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
-    public async Task Fence_is_lifted_by_cancel_and_if_the_target_is_down()
+    public async Task Freeze_is_lifted_by_cancel_and_if_the_target_is_down()
     {
         await pair.CreateAsync("stuck");
-        var fence = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"http://127.0.0.1:2"}""";
-        (await Source.Master.PostAsync("/moves/stuck", fence)).IsOk.Should().BeTrue();
+        var freeze = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"http://127.0.0.1:2"}""";
+        (await Source.Master.PostAsync("/moves/stuck", freeze)).IsOk.Should().BeTrue();
         (await SendAsync(Source, "stuck", "INSERT INTO t VALUES (1)")).Should().Match<Answer>(a => a.Code == "moving" && a.Status == 503);
         (await SendAsync(Source, "stuck", "SELECT * FROM t")).IsOk.Should().BeTrue();
 
         (await RunAsync([.. ArgumentsOf("stuck", Source, Target), "--cancel"])).Output.Should().Contain("stuck stays in this cluster.");
         await RequireStateAsync("stuck", isMoved: false);
 
-        (await Source.Master.PostAsync("/moves/stuck", fence)).IsOk.Should().BeTrue();
+        (await Source.Master.PostAsync("/moves/stuck", freeze)).IsOk.Should().BeTrue();
         (await RunAsync(ArgumentsOf("stuck", Source, Target, (AddressOf(Source), "http://127.0.0.1:2"))))
             .ExitCode.Should()
             .Be(ExitCode.Unreachable);
@@ -170,21 +170,21 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
-    public async Task Move_is_not_reported_as_undone_while_the_database_is_fenced()
+    public async Task Move_is_not_reported_as_undone_while_the_database_is_frozen()
     {
-        await pair.CreateAsync("fenced");
+        await pair.CreateAsync("frozen");
         await using var proxy = new StepProxy(pair, "upload", async () =>
         {
-            await RunAsync([.. ArgumentsOf("fenced", Source, Target), "--cancel"]);
-            var fence = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"http://127.0.0.1:2"}""";
-            return (await Source.Master.PostAsync("/moves/fenced", fence)).IsOk;
+            await RunAsync([.. ArgumentsOf("frozen", Source, Target), "--cancel"]);
+            var freeze = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"http://127.0.0.1:2"}""";
+            return (await Source.Master.PostAsync("/moves/frozen", freeze)).IsOk;
         });
 
-        var (exitCode, output) = await RunAsync(ArgumentsOf("fenced", Source, Target, proxy.Addresses));
+        var (exitCode, output) = await RunAsync(ArgumentsOf("frozen", Source, Target, proxy.Addresses));
 
         exitCode.Should().Be(ExitCode.Failure);
         output.Should().Contain("is unfinished").And.NotContain("undone");
-        (await AcceptsWritesAsync(Source, "fenced")).Should().BeFalse();
+        (await AcceptsWritesAsync(Source, "frozen")).Should().BeFalse();
     }
 
     [Fact]
@@ -192,8 +192,8 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     {
         (await SendAsync(Source, "main", "CREATE DATABASE orphan")).IsOk.Should().BeTrue();
         (await SendAsync(Source, "orphan", "CREATE TABLE t (a)")).IsOk.Should().BeTrue();
-        var fence = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"{{AddressOf(Target)}}"}""";
-        (await Source.Master.PostAsync("/moves/orphan", fence)).IsOk.Should().BeTrue();
+        var freeze = $$"""{"step":"fence","other_cluster":"{{Guid.NewGuid()}}","address":"{{AddressOf(Target)}}"}""";
+        (await Source.Master.PostAsync("/moves/orphan", freeze)).IsOk.Should().BeTrue();
         string[] here = ["--url", AddressOf(Source), "--token-file", TokenFileOf(Source)];
         string[] move = ArgumentsOf("orphan", Source, Target);
         (await RunAsync(["status", .. here])).Output.Should().Contain("\"orphan\" is being moved");

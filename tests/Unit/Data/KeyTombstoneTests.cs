@@ -6,7 +6,7 @@ namespace DistDb.Tests.Unit.Data;
 /// <summary>
 /// A withdrawal is refused after an attempt that got no response. That attempt may wait in a frozen node, and succeed after a deposit.
 /// </summary>
-public sealed class FenceTests : ICallTransport, IDisposable
+public sealed class KeyTombstoneTests : ICallTransport, IDisposable
 {
     private const string Withdrawal = "UPDATE account SET balance = balance - 100";
     private const string Silent = "silent";
@@ -16,7 +16,7 @@ public sealed class FenceTests : ICallTransport, IDisposable
     private readonly DistDbConnection _connection;
     private Queue<string> _answers = [];
 
-    public FenceTests()
+    public KeyTombstoneTests()
     {
         var cluster = new Cluster([new("http://a"), new("http://b")], new(HttpClients.Of(ca: null), token: null, given: []))
         {
@@ -31,7 +31,7 @@ public sealed class FenceTests : ICallTransport, IDisposable
     public void Dispose() => _connection.Dispose();
 
     [Fact]
-    public async Task Refusal_of_the_only_attempt_needs_no_fence()
+    public async Task Refusal_of_the_only_attempt_needs_no_tombstone()
     {
         (await WithdrawAsync("constraint")).Should().Be(("constraint", DistDbOutcome.NotDone));
     }
@@ -39,7 +39,7 @@ public sealed class FenceTests : ICallTransport, IDisposable
     [Theory]
     [InlineData("constraint")]
     [InlineData("sql_error")]
-    public async Task Refusal_is_final_once_a_fence_has_used_up_the_key(string code)
+    public async Task Refusal_is_final_once_a_tombstone_has_used_up_the_key(string code)
     {
         (await WithdrawAsync(Silent, code, Done)).Should().Be((code, DistDbOutcome.NotDone));
 
@@ -48,13 +48,13 @@ public sealed class FenceTests : ICallTransport, IDisposable
     }
 
     [Fact]
-    public async Task Write_succeeds_if_the_earlier_attempt_comes_before_the_fence()
+    public async Task Write_succeeds_if_the_earlier_attempt_comes_before_the_tombstone()
     {
         (await WithdrawAsync(Silent, "constraint", "id_reused", Done)).Should().BeNull();
     }
 
     [Fact]
-    public async Task Outcome_is_unknown_if_the_fence_fails()
+    public async Task Outcome_is_unknown_if_the_tombstone_fails()
     {
         (await WithdrawAsync(Silent, "constraint", "not_ready", "not_ready"))!.Value.Outcome.Should().Be(DistDbOutcome.Unknown);
     }
