@@ -7,7 +7,7 @@ namespace DistDb.Node;
 
 /// <summary>
 /// Removes a stopping node from its cluster if its StatefulSet no longer has its pod (ADR 38). Kubernetes sends the same signal for a
-/// restart, so only the desired number of pods shows the difference. In doubt, the node stays a member.
+/// restart, so only the desired number of pods shows the difference. If that is unknown, the node stays a member.
 /// </summary>
 internal sealed partial class ScaleDown(NodeSettings settings, ClusterNode node, ILogger<ScaleDown> logger)
 {

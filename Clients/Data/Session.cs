@@ -39,7 +39,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
     public bool SendsWritesUnchanged => Sql is { IsAutocommit: true, Settings: SessionSettings.None or SessionSettings.WithoutForeignKeys };
 
     /// <summary>Whether the session's transaction is lost, but may have been committed.</summary>
-    public bool HasCommitInDoubt => Sql.IsLost && _transaction!.DescribeLoss().Outcome == DistDbOutcome.Unknown;
+    public bool HasUnknownCommit => Sql.IsLost && _transaction!.DescribeLoss().Outcome == DistDbOutcome.Unknown;
 
     /// <summary>Whether it has a transaction that no node knows yet.</summary>
     public bool HasUnsentTransaction => Sql.State == SessionState.InTransaction && !_transaction!.HasBegun;

@@ -93,7 +93,7 @@ export function createFetch({
     let [first, moveCount, refusalCount] = [cluster.current, 0, 0];
 
     // Whether an earlier attempt may have written; and whether it may also have committed a transaction that the next one repeats.
-    let [mayBeApplied, isInDoubt] = [false, false];
+    let [mayBeApplied, isOutcomeUnknown] = [false, false];
     for (let attempt = 0; ; attempt++) {
       const { origins } = cluster;
       const place = (first + attempt) % origins.length;
@@ -113,7 +113,7 @@ export function createFetch({
           await new Promise(resolve => setTimeout(resolve, pauseMs));
         }
 
-        isInDoubt ||= hasBegun(answer, body);
+        isOutcomeUnknown ||= hasBegun(answer, body);
         [cluster, first, attempt] = [target, target.current, -1];
         continue;
       }
@@ -127,7 +127,7 @@ export function createFetch({
         const needsMaster = answer.errors.some(error => error.code === 'not_master');
         if (needsMaster && attempt + 1 < origins.length && !hasBaton && answer.text.startsWith('{"baton":null')) {
           mayBeApplied ||= hasBegun(answer, body);
-          isInDoubt ||= isScript(body) && /(commit|end|release)\b/i.test(body);
+          isOutcomeUnknown ||= isScript(body) && /(commit|end|release)\b/i.test(body);
           continue;
         }
 
@@ -137,7 +137,7 @@ export function createFetch({
         }
 
         // An earlier attempt can be the cause of an error, such as a duplicate key. The node checks that only for a baton's transaction.
-        const suspect = isInDoubt && answer.errors.find(error => error.code !== 'STREAM_LOST' || !hasBaton);
+        const suspect = isOutcomeUnknown && answer.errors.find(error => error.code !== 'STREAM_LOST' || !hasBaton);
         if (suspect) {
           throw new FailoverError(true, suspect);
         }
@@ -148,14 +148,14 @@ export function createFetch({
         return new Response(marked, { status, headers: { 'content-type': answerHeaders.get('content-type') ?? 'text/plain' } });
       }
 
-      isInDoubt ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown' || hasBegun(answer, body);
+      isOutcomeUnknown ||= answer.failure ? !unsentCodes.has(failure.cause?.code) : failure.code === 'outcome_unknown' || hasBegun(answer, body);
       const hasTriedAll = (attempt + 1) % origins.length === 0;
       if (hasTriedAll && performance.now() + pauseMs >= deadline) {
         if (cluster !== home) {
           await findAgain(database, headers);
         }
 
-        throw new FailoverError(isInDoubt || mayBeApplied, failure);
+        throw new FailoverError(isOutcomeUnknown || mayBeApplied, failure);
       }
 
       if (hasTriedAll) {

@@ -233,7 +233,7 @@ internal sealed class ArchiveReplay : IDisposable
             }
             catch (ReplayMismatchException)
             {
-                // The followers have done the same before they doubted the leader.
+                // The followers have done the same before they suspected the leader.
                 writer.Rollback();
                 writer.Begin(context);
                 writer.ResetConnection();
@@ -252,12 +252,12 @@ internal sealed class ArchiveReplay : IDisposable
             writer.Begin(context);
         }
 
-        if (FindDoubt(archived, batch, entry) is { } doubt)
+        if (FindObjection(archived, batch, entry) is { } objection)
         {
             throw new PointInTimeException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"The nodes have overruled their leader in entry {context.Index}, and {doubt} Points up to entry "
+                    $"The nodes have overruled their leader in entry {context.Index}, and {objection} Points up to entry "
                         + $"{context.Index - 1} can be restored, and later ones from a later backup."
                 )
             );
@@ -267,7 +267,7 @@ internal sealed class ArchiveReplay : IDisposable
     }
 
     /// <summary>The reason why an overruled entry may have had another result on the nodes than here; null if there is none.</summary>
-    private string? FindDoubt(ArchivedEntry archived, WriteBatch batch, OverruledEntry entry)
+    private string? FindObjection(ArchivedEntry archived, WriteBatch batch, OverruledEntry entry)
     {
         // The digest cannot show that a write has failed for lack of an extension: it covers only the first difference, and a rejected
         // commit has the same error code. The entry's other writes would be committed although the nodes have dropped them.

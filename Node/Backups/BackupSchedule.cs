@@ -146,8 +146,8 @@ internal sealed partial class BackupSchedule(
         await ReadListAsync([.. backups.Where(b => b.IsList && !b.IsOfOtherCluster(clusterId()))], cancellationToken);
 
         // After a repair, the next backup is due at once. It only needs another second for its name.
-        var isDoubted = _list.Content?.Databases.Any(store.IsDoubted) == true;
-        return isDoubted ? NewestAt - options.Interval + TimeSpan.FromSeconds(1) : NewestAt;
+        var isSuspect = _list.Content?.Databases.Any(store.IsSuspect) == true;
+        return isSuspect ? NewestAt - options.Interval + TimeSpan.FromSeconds(1) : NewestAt;
     }
 
     /// <summary>Reads the newest list that can be read. An older one still has the last good object of a database that fails.</summary>

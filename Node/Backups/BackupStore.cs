@@ -53,7 +53,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// Whether this node has made an object from a file that it has replaced since, as in a repair. The object may then have wrong rows
     /// although no entry has changed its database, and no other node knows that.
     /// </summary>
-    public bool IsDoubted(ListedDatabase database) =>
+    public bool IsSuspect(ListedDatabase database) =>
         database.Gap is null && database.Node == node && copyIndexOf(database.Name) is not 0 and var index && index != database.CopyIndex;
 
     /// <summary>Writes the objects of the databases that have changed, and then the list. A database that fails gets a gap.</summary>
@@ -77,7 +77,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             if (
                 Find(database) is { Gap: null } old
                 && old.Position == database.Position
-                && !IsDoubted(old)
+                && !IsSuspect(old)
                 && MayKeep(old.Object, old.Name)
             )
             {

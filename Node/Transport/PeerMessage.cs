@@ -77,7 +77,7 @@ internal sealed record WriteDuplicate(WriteId Id, Term Term, LogIndex Index, IRe
 
 /// <summary>A node's periodic status report to its peers. Also shows that the node is alive.</summary>
 /// <param name="ClockMs">Its clock, in milliseconds since 1970.</param>
-/// <param name="Trouble">How badly it is suited to lead; 0 if it has no doubt about any of its files.</param>
+/// <param name="Trouble">How badly it is suited to lead; 0 if none of its files is suspect.</param>
 /// <param name="Status">Its response of <c>GET /status</c> as UTF-8 JSON.</param>
 /// <param name="Disk">The room on its disk.</param>
 internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte> Status, DiskReport Disk) : PeerMessage
@@ -86,10 +86,10 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
     public const int CannotLead = int.MaxValue - 1;
 
     /// <summary>A report names at most this many files.</summary>
-    public const int DoubtedMax = 1000;
+    public const int SuspectsMax = 1000;
 
-    /// <summary>The databases that it lacks or doubts.</summary>
-    public IReadOnlyList<string> Doubted { get; init; } = [];
+    /// <summary>The databases that it lacks or suspects.</summary>
+    public IReadOnlyList<string> Suspects { get; init; } = [];
 
     /// <summary>What it has of the log and the databases.</summary>
     public Holdings Holdings { get; init; }

@@ -27,7 +27,7 @@ namespace DistDb.Node.Transport;
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
 /// 23 NodeReport             clock-ms trouble status:bytes free-bytes reserve-bytes is-stalled:bool applied-index
-///                           doubted:texts committed-index last-index missing-count has-unconfirmed:bool is-copying:bool
+///                           suspects:texts committed-index last-index missing-count has-unconfirmed:bool is-copying:bool
 /// 24 SnapshotRequest        min-index database:text
 /// 25 SnapshotOffer          id:8 bytes database:text index term made-in byte-count origin:8 bytes count count x (name:text position)
 /// 26 SnapshotChunkRequest   id:8 bytes number
@@ -112,7 +112,7 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Disk.ReserveBytes);
                 writer.WriteBool(m.Disk.IsStalled);
                 writer.WriteSigned(m.Disk.Applied.Value);
-                writer.WriteTexts(m.Doubted);
+                writer.WriteTexts(m.Suspects);
                 writer.WriteSigned(m.Holdings.Committed.Value);
                 writer.WriteSigned(m.Holdings.Last.Value);
                 writer.WriteSigned(m.Holdings.MissingCount);
@@ -606,7 +606,7 @@ internal static class PeerMessageCodec
                     new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool(), ReadIndex(ref reader))
                 )
                 {
-                    Doubted = reader.ReadTexts(),
+                    Suspects = reader.ReadTexts(),
                     Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32(), reader.ReadBool()),
                     IsCopying = reader.ReadBool(),
                 };

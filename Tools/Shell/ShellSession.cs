@@ -77,7 +77,7 @@ internal sealed class ShellSession : IAsyncDisposable
 
     /// <summary>Describes the work that is lost if the shell ends now; null if there is none.</summary>
     public string? Unfinished =>
-        _connection.Session.HasCommitInDoubt ? "The last transaction may have been committed. Check before you run it again."
+        _connection.Session.HasUnknownCommit ? "The last transaction may have been committed. Check before you run it again."
         : IsInTransaction ? "The transaction was not committed, so it has had no effect."
         : null;
 

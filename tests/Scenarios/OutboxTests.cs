@@ -43,7 +43,7 @@ public sealed class OutboxTests
         (await cluster.TokensAsync(2, isStrong: true)).Should().BeEmpty();
     }
 
-    /// <summary>A write in doubt gets no tentative keys, so its client repeats it.</summary>
+    /// <summary>A write with an unknown outcome gets no tentative keys, so its client repeats it.</summary>
     [ScenarioTheory]
     [InlineData(false, false, 0)]
     [InlineData(true, false, 1)]
@@ -83,7 +83,7 @@ public sealed class OutboxTests
 
     /// <summary>The node cannot tell which database of that name the leader had at the first attempt.</summary>
     [Scenario]
-    public async Task A_write_in_doubt_is_not_kept_if_the_node_learns_of_its_database_later()
+    public async Task A_write_with_an_unknown_outcome_is_not_kept_if_the_node_learns_of_its_database_later()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         var deafness = cluster.Network.Hold(letter => letter.To == 2);

@@ -105,7 +105,7 @@ internal static class TenantCluster
         cluster[node]
             .Reads.QueryAsync(database, ScenarioCluster.Sql("SELECT n FROM t"), new(IsStrong: true), new(TimeSpan.FromSeconds(5)), default);
 
-    /// <summary>Waits until no running node has a doubt, and requires the same single value on each.</summary>
+    /// <summary>Waits until no running node has a suspect file, and requires the same single value on each.</summary>
     public static async Task RequireHealedAsync(ScenarioCluster cluster, string database, long value)
     {
         await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);

@@ -98,7 +98,7 @@ internal static class HranaEndpoints
                 ? Baton.Read(HranaJson.Text(text, "baton"), seal, database, request.ShownToken)
                 : Baton.Initial;
             HranaStream? kept = null;
-            Failure? doubt = null;
+            Failure? unknown = null;
             if (baton.Kept is { } id && id.Node == backend.Self)
             {
                 kept = store.Take(id);
@@ -111,7 +111,7 @@ internal static class HranaEndpoints
                 }
 
                 var detail = $"{unanswered.Why} It may have executed this request, also a COMMIT in it; check before you run it again.";
-                doubt = unanswered.MayHaveArrived && request.Key is null ? new(FailureCode.OutcomeUnknown, detail) : null;
+                unknown = unanswered.MayHaveArrived && request.Key is null ? new(FailureCode.OutcomeUnknown, detail) : null;
             }
 
             if (kept is not null && kept.Token?.Id != request.Access.Token?.Id)
@@ -121,7 +121,7 @@ internal static class HranaEndpoints
                 kept = null;
             }
 
-            var stream = kept ?? new(backend, store, database, request.Access.Token, baton) { Doubt = doubt };
+            var stream = kept ?? new(backend, store, database, request.Access.Token, baton) { UnknownOutcome = unknown };
             using var exchange = new Exchange(context, body, stream, request, seal);
             if (kept is null && baton.Transaction == SessionState.InTransaction)
             {

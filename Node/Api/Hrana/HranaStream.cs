@@ -91,7 +91,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>
     /// Set if another node may have executed the current request. Then no statement is executed, and all but ROLLBACK fail with this.
     /// </summary>
-    public Failure? Doubt { get; set; }
+    public Failure? UnknownOutcome { get; set; }
 
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
     private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
@@ -120,7 +120,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             _session.State,
             _session.Settings,
             LogIndex.Max(_seen, backend.AcknowledgedOf(Database.Value)),
-            Doubt is null ? _counters : SessionCounters.Unknown,
+            UnknownOutcome is null ? _counters : SessionCounters.Unknown,
             isKept ? new(backend.Self, Id, ++Sequence) : null
         )
         {
@@ -154,10 +154,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Stores a text for later statements.</summary>
     public HranaFailure? StoreSql(int id, string sql)
     {
-        if (Doubt is not null)
+        if (UnknownOutcome is not null)
         {
-            // Otherwise the node would keep the stream, and with it the doubt.
-            return HranaFailure.Of(Doubt);
+            // Otherwise the node would keep the stream, and with it the unknown outcome.
+            return HranaFailure.Of(UnknownOutcome);
         }
 
         if (sql.Length > StoredTextLengthMax || !store.StoredChars.TryTake(Token?.Share, sql.Length))
@@ -191,14 +191,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Returns a stored text; null if it is gone together with the transaction (<see cref="MissingText"/>).</summary>
     /// <exception cref="HranaException">The id is unknown.</exception>
     public string? FindSql(int id) =>
-        _stored.TryGetValue(id, out var sql) || _session.IsLost || Doubt is not null
+        _stored.TryGetValue(id, out var sql) || _session.IsLost || UnknownOutcome is not null
             ? sql
             : throw new HranaException(
                 $"Unknown sql_id {id}. Stored texts are lost if their node stops, or after 30 minutes without a request; store it again."
             );
 
     /// <summary>The error for a statement whose stored text is gone.</summary>
-    public HranaFailure MissingText => HranaFailure.Of(Doubt ?? _loss);
+    public HranaFailure MissingText => HranaFailure.Of(UnknownOutcome ?? _loss);
 
     /// <summary>
     /// Finds out whether an earlier attempt of a request has committed the transaction that its baton continues. That commit had the
@@ -221,7 +221,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 return;
             }
 
-            Doubt = isCommitted
+            UnknownOutcome = isCommitted
                 ? _committedEarlier
                 : new(
                     FailureCode.OutcomeUnknown,
@@ -355,7 +355,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         if (_session.IsLost)
         {
             _session.Lose(isReported: true);
-            return new ReadOutcome.Failed(Doubt ?? _loss);
+            return new ReadOutcome.Failed(UnknownOutcome ?? _loss);
         }
 
         if (await CatchUpAsync(request, isStrong: IsAutocommit && request.Consistency.IsStrong) is { } behind)
@@ -453,7 +453,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <returns>Null if it has failed without any effect.</returns>
     private async Task<IReadOnlyList<HranaOutcome>?> ExecuteWholeAsync(BatchTransaction whole, HranaRequest request)
     {
-        if (request.Access.Role < TokenRole.Write || Doubt is not null)
+        if (request.Access.Role < TokenRole.Write || UnknownOutcome is not null)
         {
             return null;
         }
@@ -515,7 +515,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, refusal);
         }
 
-        if (_session.IsLost && Doubt is null && ReferenceEquals(_loss, _committedEarlier) && shape.Control?.Verb == TransactionVerb.Commit)
+        if (
+            _session.IsLost
+            && UnknownOutcome is null
+            && ReferenceEquals(_loss, _committedEarlier)
+            && shape.Control?.Verb == TransactionVerb.Commit
+        )
         {
             _session.Ended();
             return Nothing;
@@ -546,7 +551,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case SessionStep.Refuse(var message, var code):
                 return (null, new(code == SqliteErrors.ReadOnly ? FailureCode.Forbidden : FailureCode.SqlError, message, code));
             case SessionStep.ReportLoss:
-                return (null, Doubt ?? _loss);
+                return (null, UnknownOutcome ?? _loss);
             case SessionStep.Begin begin:
                 return await BeginAsync(begin, shape, request);
             case SessionStep.Commit:
@@ -647,7 +652,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             ? control is { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.Immediate }
             : statement is { IsOfSession: false, IsRead: true };
         var isStrong = readsHere && _transaction is null && request.Consistency.IsStrong;
-        return Doubt ?? await CatchUpAsync(request, isStrong);
+        return UnknownOutcome ?? await CatchUpAsync(request, isStrong);
     }
 
     /// <summary>Waits until this node has all that the stream has seen on other nodes, such as its own writes.</summary>

@@ -7,7 +7,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// Which voters should lead: those with the fewest files in doubt, because they execute no writes to those, and of these, those with
+/// Which voters should lead: those with the fewest suspect files, because they execute no writes to those, and of these, those with
 /// room on their disk. Thread safe.
 /// </summary>
 internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAccount disk, MemberDirectory directory, PeerReports reports)
@@ -24,7 +24,7 @@ internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAc
     /// <summary>Whether another voter should lead instead of this node.</summary>
     public bool HasLowPriority => HasMoreTrouble || LacksRoom || HasWorseDisk;
 
-    /// <summary>Whether another voter has fewer files in doubt.</summary>
+    /// <summary>Whether another voter has fewer suspect files.</summary>
     public bool HasMoreTrouble => health.Trouble is > 0 and var own && OtherVoters.Any(voter => reports.TroubleOf(voter) < own);
 
     /// <summary>

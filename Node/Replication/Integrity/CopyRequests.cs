@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Decides which snapshot this node requests next and from whom, and which one it installs (ADR 44). The cluster's file comes first,
-/// because it lets the node follow the log. Then it asks for its missing databases one by one, each from a peer that has no doubt about its
+/// because it lets the node follow the log. Then it asks for its missing databases one by one, each from a peer that trusts its
 /// own file. Thread safe.
 /// </summary>
 /// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>

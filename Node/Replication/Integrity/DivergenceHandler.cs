@@ -107,7 +107,7 @@ internal sealed partial class DivergenceHandler(
     }
 
     /// <summary>
-    /// Whether another voter has applied the entry at which a bug has stopped a database here. That voter reports its file as doubted until
+    /// Whether another voter has applied the entry at which a bug has stopped a database here. That voter reports its file as suspect until
     /// the vote is decided, although nothing is wrong with it. Thread safe.
     /// </summary>
     public bool IsAppliedByPeer(string name) =>
@@ -134,7 +134,7 @@ internal sealed partial class DivergenceHandler(
 
     /// <summary>
     /// Whether this node ends a tie, because it has the result that the leader's client was told. The others will copy its file, so that
-    /// must not be in doubt for another reason, such as an earlier entry.
+    /// must not be suspect for another reason, such as an earlier entry.
     /// </summary>
     private bool WinsTie(OpenQuestion question) =>
         question is { Own: LocalReplayResults.AsRecorded, Votes.IsTie: true }

@@ -70,7 +70,7 @@ internal sealed class DivergenceResolver(
                 else if (
                     own.At(question.Database, question.Index) is var (mine, origin)
                     && Votes(question) is var tally
-                    && (IsWaitingAt(question) || IsDoubted(question, mine, tally))
+                    && (IsWaitingAt(question) || IsSuspect(question, mine, tally))
                 )
                 {
                     open.Add(new(question.Index, question.Database, mine, question.Majority, tally, question.OpenedAtMs));
@@ -154,7 +154,7 @@ internal sealed class DivergenceResolver(
     /// Whether the question is still open for this node. It is not if its database was restored since, or dropped and created again. A
     /// slower node keeps voting about the old content, and the new one would refuse writes meanwhile.
     /// </summary>
-    private bool IsDoubted(Question question, ulong mine, ReplayVoteTally tally) =>
+    private bool IsSuspect(Question question, ulong mine, ReplayVoteTally tally) =>
         question.Majority != mine
         && tally.Opponents(mine).Any(members().IsVoter)
         && !isReplacedAfter(question.Database, question.Index.Value);
@@ -169,7 +169,7 @@ internal sealed class DivergenceResolver(
             if (
                 !IsWaitingAt(question)
                 && own.At(question.Database, question.Index) is var (mine, _)
-                && IsDoubted(question, mine, Votes(question))
+                && IsSuspect(question, mine, Votes(question))
             )
             {
                 disputed.Add(question.Database);

@@ -32,7 +32,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// <summary>Raised after each change, on the thread that made it.</summary>
     public event Action? Changed;
 
-    /// <summary>The files that are in doubt or were repaired recently, sorted by name.</summary>
+    /// <summary>The files that are suspect or were repaired recently, sorted by name.</summary>
     public IReadOnlyDictionary<string, FileHealth> Files => _files;
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     public int OutdatedCount => _outdatedCount;
 
     /// <summary>
-    /// How badly this node is suited to lead: 0 if no file is in doubt, and <see cref="int.MaxValue"/> if the cluster's is.
+    /// How badly this node is suited to lead: 0 if no file is suspect, and <see cref="int.MaxValue"/> if the cluster's is.
     /// </summary>
     public int Trouble => IsTrusted(DatabaseName.Cluster) ? _trouble : int.MaxValue;
 

@@ -11,7 +11,7 @@ namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Owns the repair of this node's files (ADR 44), and makes every change of a <see cref="FileHealth"/>. It reads in the order of a repair:
-/// a file is doubted, condemned, set aside, installed as a copy, and confirmed. Thread safe; a member that moves files needs their lanes.
+/// a file is suspected, condemned, set aside, installed as a copy, and confirmed. Thread safe; a member that moves files needs their lanes.
 /// <para><see cref="VerdictHandler"/> and <see cref="DivergenceHandler"/> decide which files are bad, and <see cref="CopyRequests"/>
 /// fetches the copies.</para>
 /// </summary>
@@ -84,7 +84,7 @@ internal sealed partial class RepairCoordinator(
         return !awaitsOperator && !isCatchingUp;
     }
 
-    // Doubt
+    // Suspicion
 
     /// <summary>A lane waits at an entry that has a different effect here than recorded. Needs that lane.</summary>
     public void Diverge(Divergence divergence) => health.Update(divergence.Database, file => file.Diverged(divergence));
@@ -273,7 +273,7 @@ internal sealed partial class RepairCoordinator(
         }
     }
 
-    /// <summary>A database was dropped or restored, so doubts about its old file end. A restore may have left it missing.</summary>
+    /// <summary>A database was dropped or restored, so its old file is no longer suspect. A restore may have left it missing.</summary>
     public void Forget(string name)
     {
         health.Update(name, file => databases.Missing.Contains(name) ? file : FileHealth.Good);

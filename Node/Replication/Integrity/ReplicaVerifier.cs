@@ -115,7 +115,7 @@ internal sealed class ReplicaVerifier(
         local.Forget();
         lock (_lock)
         {
-            _schedule.Doubt();
+            _schedule.SuspectAll();
         }
     }
 

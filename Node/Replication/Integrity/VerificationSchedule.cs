@@ -135,7 +135,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     }
 
     /// <summary>The content is being replaced, so it is no longer confirmed.</summary>
-    public void Doubt()
+    public void SuspectAll()
     {
         _isAllConfirmed = false;
         _confirmed.Clear();

@@ -50,8 +50,8 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
     public ReadOnlyMemory<byte>? StatusOf(NodeId peer) =>
         _reports.TryGetValue(peer, out var report) ? report.Status : default(ReadOnlyMemory<byte>?);
 
-    /// <summary>Whether a peer's last report says that its cluster's file is in doubt, so that it executes no writes at all.</summary>
-    public bool IsDoubted(NodeId peer) => _reports.GetValueOrDefault(peer) is { Trouble: int.MaxValue };
+    /// <summary>Whether a peer's last report says that its cluster's file is suspect, so that it executes no writes at all.</summary>
+    public bool IsSuspect(NodeId peer) => _reports.GetValueOrDefault(peer) is { Trouble: int.MaxValue };
 
     /// <summary>A peer's <see cref="NodeReport.Trouble"/>; the worst if it is not connected, or has stopped reporting.</summary>
     public int TroubleOf(NodeId peer) =>
@@ -60,11 +60,11 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
         : link.Identity is { IsTrusted: true } ? 0
         : int.MaxValue;
 
-    /// <summary>Whether a peer is connected and reports, and is not known to lack or doubt a file.</summary>
+    /// <summary>Whether a peer is connected and reports, and is not known to lack or suspect a file.</summary>
     public bool IsTrusted(NodeId peer, string name) =>
-        TroubleOf(peer) < int.MaxValue && _reports.GetValueOrDefault(peer)?.Doubted.Contains(name) != true;
+        TroubleOf(peer) < int.MaxValue && _reports.GetValueOrDefault(peer)?.Suspects.Contains(name) != true;
 
-    /// <summary>Whether a peer has just reported that it lacks or doubts a file, or too many files to name them.</summary>
+    /// <summary>Whether a peer has just reported that it lacks or suspects a file, or too many files to name them.</summary>
     public bool ReportsLossOf(NodeId peer, string name) =>
-        DiskOf(peer) is not null && (!IsTrusted(peer, name) || _reports[peer].Doubted.Count >= NodeReport.DoubtedMax);
+        DiskOf(peer) is not null && (!IsTrusted(peer, name) || _reports[peer].Suspects.Count >= NodeReport.SuspectsMax);
 }

@@ -138,7 +138,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
         var (context, isFirst) = outbox.Begin(database);
         var write = request.Write with { Offline = context with { Seed = host.CreateSeed() } };
         var (isAdded, isApplied) = (false, false);
-        WriteResult? doubt = null;
+        WriteResult? unknown = null;
         WriteResult result;
         try
         {
@@ -154,7 +154,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
                     return result;
                 }
 
-                doubt = code == FailureCode.OutcomeUnknown ? result : null;
+                unknown = code == FailureCode.OutcomeUnknown ? result : null;
             }
 
             write = write with { Offline = write.Offline with { TimeMs = timeMs } };
@@ -170,7 +170,7 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
 
         return result switch
         {
-            WriteResult.NotDone when doubt is not null => doubt,
+            WriteResult.NotDone when unknown is not null => unknown,
             WriteResult.NotDone { Failure.Code: FailureCode.NotMaster } when isFirst || IsCutOff => _schemaChange,
 
             // A schema change cannot wait in the outbox, so it passes it.
@@ -197,15 +197,15 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
                 Timeout = request.Timeout,
                 DatabaseId = host.IdOf(database),
             };
-            if (doubt is not null && (kept.HasKeys || kept.DatabaseId != idBeforeAttempt))
+            if (unknown is not null && (kept.HasKeys || kept.DatabaseId != idBeforeAttempt))
             {
                 // The leader may have executed it with other values than the client would be told, or in an earlier database of this name.
-                return doubt;
+                return unknown;
             }
 
             try
             {
-                isAdded = outbox.TryAdd(kept, isInDoubt: doubt is not null);
+                isAdded = outbox.TryAdd(kept, isOutcomeUnknown: unknown is not null);
                 return isAdded ? tentative with { Id = id } : _full;
             }
             catch (StorageFailedException e)

@@ -48,7 +48,7 @@ internal sealed class Outbox : IDisposable
         foreach (var write in store.Load())
         {
             Insert(write);
-            QueueOf(write.Queue).HasDoubts |= write.Conflict is null;
+            QueueOf(write.Queue).HasUnknownOutcomes |= write.Conflict is null;
         }
     }
 
@@ -111,9 +111,9 @@ internal sealed class Outbox : IDisposable
 
     /// <summary>Adds a write that has begun, unless the outbox is full. It is on disk when this returns.</summary>
     /// <param name="write">The write. Its id is new.</param>
-    /// <param name="isInDoubt">Whether it was already sent to a leader, which may have executed it.</param>
+    /// <param name="isOutcomeUnknown">Whether it was already sent to a leader, which may have executed it.</param>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public bool TryAdd(OfflineWrite write, bool isInDoubt)
+    public bool TryAdd(OfflineWrite write, bool isOutcomeUnknown)
     {
         lock (_lock)
         {
@@ -123,7 +123,7 @@ internal sealed class Outbox : IDisposable
             }
 
             Change([write with { Position = _lastPosition + 1 }], []);
-            _queues[write.Database].HasDoubts |= isInDoubt;
+            _queues[write.Database].HasUnknownOutcomes |= isOutcomeUnknown;
             return true;
         }
     }
@@ -262,7 +262,10 @@ internal sealed class Outbox : IDisposable
             var name = selected.FirstOrDefault()?.Queue ?? database;
             var queue = _queues.GetValueOrDefault(name);
             OfflineWrite[] writes = [.. selected.Where(write => write.Conflict is not null || IsBlocked(queue!))];
-            if (writes.Length == 0 || ((queue!.HasDoubts || queue.IsSending) && Array.Exists(writes, write => write.Conflict is null)))
+            if (
+                writes.Length == 0
+                || ((queue!.HasUnknownOutcomes || queue.IsSending) && Array.Exists(writes, write => write.Conflict is null))
+            )
             {
                 return Refuse(
                     selected,
@@ -316,7 +319,7 @@ internal sealed class Outbox : IDisposable
             }
 
             var (id, epoch) = Draw();
-            (queue.IsSending, queue.HasDoubts) = (true, false);
+            (queue.IsSending, queue.HasUnknownOutcomes) = (true, false);
             return new() { Database = database, Offline = new(id, Number: 0, epoch, queue.Unsettled.First().Key) };
         }
     }
@@ -337,7 +340,7 @@ internal sealed class Outbox : IDisposable
             {
                 // An earlier process has used numbers that the store does not know.
                 Guard(() => _numbers = _store.Reserve(highest));
-                queue.HasDoubts = true;
+                queue.HasUnknownOutcomes = true;
             }
 
             var numbers = receipts.All.Select(receipt => receipt.Number).ToHashSet();
@@ -362,7 +365,7 @@ internal sealed class Outbox : IDisposable
             }
 
             Settle(epochStart.Database, [.. committed], [.. changed]);
-            return IsBlocked(queue) || queue.HasDoubts ? [] : CreateBatch(queue, context.Epoch);
+            return IsBlocked(queue) || queue.HasUnknownOutcomes ? [] : CreateBatch(queue, context.Epoch);
         }
     }
 
@@ -390,7 +393,7 @@ internal sealed class Outbox : IDisposable
                     : []
             );
             (queue.IsSending, queue.Obstacle) = (false, obstacle);
-            queue.HasDoubts |= obstacle is not null;
+            queue.HasUnknownOutcomes |= obstacle is not null;
             RemoveIfUnused(database);
         }
     }
@@ -574,7 +577,7 @@ internal sealed class Outbox : IDisposable
 
     private bool IsBlocked(Queue queue) => !_options.ContinuesAfterConflict && queue.Writes.Count > queue.WaitingCount;
 
-    private bool IsDue(Queue queue) => !queue.IsSending && queue.WaitingCount > 0 && (queue.HasDoubts || !IsBlocked(queue));
+    private bool IsDue(Queue queue) => !queue.IsSending && queue.WaitingCount > 0 && (queue.HasUnknownOutcomes || !IsBlocked(queue));
 
     private Queue QueueOf(string database) => _queues.GetValueOrDefault(database) ?? (_queues[database] = new());
 
@@ -607,7 +610,7 @@ internal sealed class Outbox : IDisposable
         public bool IsSending { get; set; }
 
         /// <summary>Whether a waiting write may have been executed, which the next epoch start will show.</summary>
-        public bool HasDoubts { get; set; }
+        public bool HasUnknownOutcomes { get; set; }
 
         /// <summary>Why the last round must be repeated, or null.</summary>
         public Failure? Obstacle { get; set; }

@@ -12,7 +12,7 @@ namespace DistDb.Node.Replication.Reads;
 /// </summary>
 /// <param name="scheduler">May delay entries on a follower.</param>
 /// <param name="position">What the files have, and what clients may know.</param>
-/// <param name="health">Strong reads need content that is not in doubt.</param>
+/// <param name="health">Strong reads need content that is not suspect.</param>
 /// <param name="availability">Whether this node serves clients.</param>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
 /// <param name="leasedIndex">The same for a read that may use a lease.</param>
@@ -63,9 +63,9 @@ internal sealed class ReadBarrier(
         var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
         var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
         deadline = isStrong || minIndex > acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
-        if (isStrong && !health.IsTrusted(database) && await WaitUntilTrustedAsync(database, deadline, cancellationToken) is { } doubt)
+        if (isStrong && !health.IsTrusted(database) && await WaitUntilTrustedAsync(database, deadline, cancellationToken) is { } untrusted)
         {
-            return doubt;
+            return untrusted;
         }
 
         var confirm = consistency.MayUseLease ? leasedIndex : readIndex;

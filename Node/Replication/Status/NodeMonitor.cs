@@ -58,7 +58,7 @@ internal sealed class NodeMonitor(
             replica.Disks.Report(replica.Position.Applied)
         )
         {
-            Doubted = [.. replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.DoubtedMax)],
+            Suspects = [.. replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.SuspectsMax)],
             Holdings = replica.Holdings.Own,
             IsCopying = replica.Receiver.Progress is not null,
         };

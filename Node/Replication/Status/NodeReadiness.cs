@@ -29,8 +29,8 @@ internal sealed class NodeReadiness(
         !availability.HasFailed
         && IsUpToDate
         && !AwaitsRestore
-        && !IsInDoubt
-        && !IsLeaderDoubted
+        && !IsSuspect
+        && !IsLeaderSuspect
         && !raft.LacksMajority
         && !progress.IsStalled
         && !availability.AwaitsVote
@@ -40,11 +40,11 @@ internal sealed class NodeReadiness(
     /// Whether clients should use another node because of this one's files. Not if the others are as badly off and some database works: a
     /// load balancer would then take all databases away because of one.
     /// </summary>
-    private bool IsInDoubt =>
+    private bool IsSuspect =>
         preference.HasMoreTrouble || !health.IsTrusted(DatabaseName.Cluster) || (health.Trouble > 0 && !databases.Names.Any(IsUsable));
 
     /// <summary>Whether another node leads and does not execute writes.</summary>
-    private bool IsLeaderDoubted => raft.Leadership.Leader is { } leader && reports.IsDoubted(leader);
+    private bool IsLeaderSuspect => raft.Leadership.Leader is { } leader && reports.IsSuspect(leader);
 
     /// <summary>Whether a leader is known, and the databases are nearly up to date.</summary>
     public bool IsUpToDate =>
@@ -61,8 +61,8 @@ internal sealed class NodeReadiness(
             ReadinessAspect.Leader when raft.Leadership.Leader is null => $"The leader is unknown: {availability.DescribeQuorum()}",
             ReadinessAspect.Leader when raft.LacksMajority =>
                 "This node leads, but cannot commit: too many voters are down, or need a snapshot to catch up.",
-            ReadinessAspect.Leader when IsLeaderDoubted =>
-                $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is in doubt; see its status.",
+            ReadinessAspect.Leader when IsLeaderSuspect =>
+                $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is suspect; see its status.",
             ReadinessAspect.Membership or ReadinessAspect.Progress when health.IsReplacingAll && !progress.IsReceiving => null,
             ReadinessAspect.Membership when applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
@@ -70,7 +70,7 @@ internal sealed class NodeReadiness(
             ReadinessAspect.Membership when availability.AwaitsVote =>
                 "This node has no vote yet, so it cannot replace another node. It gets one when it has caught up.",
             ReadinessAspect.Progress => progress.FindProblem() ?? FindLateTrip(),
-            ReadinessAspect.Content when IsInDoubt => repair.View is { } task
+            ReadinessAspect.Content when IsSuspect => repair.View is { } task
                 ? $"{task.Reason} {task.Step}"
                 : "This node's data differs from the majority's. Run distdb verify --repair.",
             ReadinessAspect.Content when AwaitsRestore =>

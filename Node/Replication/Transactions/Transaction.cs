@@ -496,7 +496,7 @@ internal sealed class Transaction(
                 result switch
                 {
                     WriteResult.NotDone { Failure.Code: FailureCode.Constraint } => new Open(),
-                    WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } doubt } => new Unknown(doubt),
+                    WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } unknown } => new Unknown(unknown),
                     WriteResult.NotDone { Failure: var failure } => new RolledBack(failure),
                     _ => new Committed(((WriteResult.Done)result).Index),
                 }

@@ -69,7 +69,7 @@ test('a stream stays in its cluster when the route changes', async () => {
   assert.deepEqual((await post(here)).sent, [{ node: 'home', baton: 'here' }]);
 });
 
-test('the end of a token during a request is reported with its doubt', async () => {
+test('the end of a token during a request is reported as an unknown outcome', async () => {
   const { answers, post } = await follow();
   const message = 'This applies to the current statement; earlier ones of the request may have been committed.';
   Object.assign(answers, { b1: problem(401, 'unauthorized', { message }), b2: unauthorized });

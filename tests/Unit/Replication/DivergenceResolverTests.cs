@@ -124,7 +124,7 @@ public sealed class DivergenceResolverTests : IDisposable
         _resolver.Sweep(600).Single().Majority.Should().BeNull("a learner does not count");
         _resolver.Receive(_one, Vote(_one, _entry, Other, isQuestion: true), 700);
         _resolver.Sweep(700).Single().Majority.Should().Be(Other);
-        _health.Of(Main).IsDisputed.Should().BeFalse("nothing applied is in doubt");
+        _health.Of(Main).IsDisputed.Should().BeFalse("nothing applied is suspect");
     }
 
     [Fact]

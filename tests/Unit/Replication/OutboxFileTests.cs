@@ -39,7 +39,7 @@ public sealed class OutboxFileTests : IDisposable
         using var outbox = Open();
         var late = Begin(outbox, "late");
         Reject(outbox, Begin(outbox, "conflict"));
-        outbox.TryAdd(late, isInDoubt: true).Should().BeTrue();
+        outbox.TryAdd(late, isOutcomeUnknown: true).Should().BeTrue();
 
         outbox.Discard("main", "late")!.Code.Should().Be(FailureCode.Conflict);
         var epochStart = outbox.BeginRound("main")!;
@@ -77,7 +77,7 @@ public sealed class OutboxFileTests : IDisposable
         void CreateFolder() => (failureCount-- > 0 ? (Action)(() => _folder.Delete(recursive: true)) : _folder.Create)();
         using (var before = new Outbox(new OutboxFile(FilePath, CreateFolder), new()))
         {
-            before.TryAdd(Begin(before, "kept"), isInDoubt: false).Should().BeTrue();
+            before.TryAdd(Begin(before, "kept"), isOutcomeUnknown: false).Should().BeTrue();
             File.Delete(FilePath);
             failureCount = 1;
 
@@ -95,7 +95,7 @@ public sealed class OutboxFileTests : IDisposable
         File.CreateSymbolicLink(FilePath, Path.Combine(_folder.CreateSubdirectory("elsewhere").FullName, "target.db"));
         using var outbox = Open();
 
-        outbox.TryAdd(Begin(outbox, "kept"), isInDoubt: false).Should().BeTrue();
+        outbox.TryAdd(Begin(outbox, "kept"), isOutcomeUnknown: false).Should().BeTrue();
 
         outbox.IsFileDeleted.Should().BeFalse();
     }
@@ -114,7 +114,7 @@ public sealed class OutboxFileTests : IDisposable
 
     private static void Reject(Outbox outbox, OfflineWrite write)
     {
-        outbox.TryAdd(write, isInDoubt: false).Should().BeTrue();
+        outbox.TryAdd(write, isOutcomeUnknown: false).Should().BeTrue();
         var epochStart = outbox.BeginRound("main")!;
         var sent = outbox.Reconcile(epochStart, ReceiptsOf(epochStart), DateTimeOffset.UnixEpoch).Single();
         outbox.EndRound("main", [], sent with { Conflict = new(_violation, DateTimeOffset.UnixEpoch) }, obstacle: null);

@@ -504,7 +504,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     }
 
     [Fact]
-    public void A_leader_in_doubt_changes_members_but_executes_no_writes()
+    public void A_suspect_leader_changes_members_but_executes_no_writes()
     {
         Lead(_self);
         _health.Update("a", h => h.Disputed(true));

@@ -159,8 +159,8 @@ public sealed class PeerMessageCodecTests
                 Encode([actual]).Should().Equal(Encode([expected]));
                 break;
             case (NodeReport a, NodeReport e):
-                (a with { Status = default, Doubted = e.Doubted }).Should().Be(e with { Status = default });
-                a.Doubted.Should().Equal(e.Doubted);
+                (a with { Status = default, Suspects = e.Suspects }).Should().Be(e with { Status = default });
+                a.Suspects.Should().Equal(e.Suspects);
                 a.Status.ToArray().Should().Equal(e.Status.ToArray());
                 break;
             default:
@@ -305,7 +305,7 @@ public sealed class PeerMessageCodecTests
                 new(random.Long(), random.Long(), random.Next(2) == 0, new(random.Next(1000)))
             )
             {
-                Doubted = [random.Text()],
+                Suspects = [random.Text()],
                 Holdings = new(Index(), Index(), random.Next(1000), Bool()),
                 IsCopying = Bool(),
             },

@@ -26,7 +26,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     [Fact]
     public async Task JSON_requests_get_the_state_unknown()
     {
-        var (owner, path) = await CommitInDoubtAsync(
+        var (owner, path) = await CommitWithUnknownOutcomeAsync(
             async (leader, insert) =>
             {
                 var begun = await leader.PostAsync("/transactions", $$"""{"statements":[{"query":"{{insert}}"}]}""");
@@ -64,7 +64,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     {
         var network = new RecordingTransport();
         await using var source = network.CreateSource($"Servers={_cluster.Master.Address}");
-        var (_, id) = await CommitInDoubtAsync(
+        var (_, id) = await CommitWithUnknownOutcomeAsync(
             async (leader, insert) =>
             {
                 var begin = new Call(CallKind.Begin, [new(insert, [])]) { Database = "main", Mode = TransactionMode.Immediate };
@@ -93,7 +93,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     [Fact]
     public async Task Provider_repeats_the_unknown_outcome_until_ROLLBACK()
     {
-        await using var connection = await CommitInDoubtAsync(
+        await using var connection = await CommitWithUnknownOutcomeAsync(
             async (leader, insert) =>
             {
                 var opened = new DistDbConnection($"Servers={leader.Address}");
@@ -116,7 +116,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     public async Task Replicated_file_repeats_the_unknown_outcome_until_ROLLBACK()
     {
         using var file = new ReplicatedFile(_cluster.Nodes, "Command Timeout=3", "main");
-        using var connection = await CommitInDoubtAsync(
+        using var connection = await CommitWithUnknownOutcomeAsync(
             (_, insert) =>
             {
                 var opened = file.Open();
@@ -140,7 +140,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     [Fact]
     public async Task Hrana_stream_has_no_transaction_and_reads_the_true_outcome()
     {
-        var (stream, inserted) = await CommitInDoubtAsync(
+        var (stream, inserted) = await CommitWithUnknownOutcomeAsync(
             async (leader, insert) =>
             {
                 var opened = new HranaClient(leader);
@@ -164,7 +164,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     /// </summary>
     /// <param name="begin">Begins a transaction on a node, with the given INSERT.</param>
     /// <param name="commit">Commits it, and returns whether the outcome is unknown.</param>
-    private async Task<T> CommitInDoubtAsync<T>(Func<ProcessNode, string, Task<T>> begin, Func<T, Task<bool>> commit)
+    private async Task<T> CommitWithUnknownOutcomeAsync<T>(Func<ProcessNode, string, Task<T>> begin, Func<T, Task<bool>> commit)
     {
         var (transaction, row) = (default(T)!, 0);
         await _cluster.WaitUntilAsync("a commit with an unknown outcome has taken effect", TryAsync, TimeSpan.FromMinutes(2));

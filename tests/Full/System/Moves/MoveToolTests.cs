@@ -356,7 +356,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     [InlineData(true)]
     public async Task Write_whose_response_is_lost_before_the_move_is_applied_once(bool isTransaction)
     {
-        var database = $"doubt_{isTransaction}".ToLowerInvariant();
+        var database = $"unknown_{isTransaction}".ToLowerInvariant();
         var text = ConnectionString(database, await pair.CreateAsync(database));
         var settings = ParsedConnectionString.Of(text);
         var cluster = new DistDb.Data.Cluster(
