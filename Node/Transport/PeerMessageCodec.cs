@@ -54,8 +54,8 @@ namespace DistDb.Node.Transport;
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
 ///                           32 the code is Internal, and was sent as SqlError)
 ///                           [SQLite code] [statement] [result bytes] [counters] [address]
-/// 42 DelegatedCommit         as 20, with work after as-of
-/// 43 DelegatedRequest        as 28 with more flags (16 requests the lock, 32 work), then [work]
+/// 42 DelegatedCommit        as 20, with work after as-of
+/// 43 DelegatedRequest       as 28 with more flags (16 requests the lock, 32 work), then [work]
 ///    work                   count count x (statement digest) spent-ms master (-1 for none)
 /// 44 LockGrant              as 29, then position time-ms seed:8 bytes
 /// </code>

@@ -229,11 +229,11 @@ internal sealed class Cluster
         long? firstFailure = null;
         Uri? next = null;
         var current = Volatile.Read(ref _current);
-        var turn = (request.PrefersNearby ? _nearby?.Find() : null) ?? (request.PrefersLeader ? _leader.Place : null) ?? current;
-        var beganAtCurrent = turn == current;
+        var position = (request.PrefersNearby ? _nearby?.Find() : null) ?? (request.PrefersLeader ? _leader.Place : null) ?? current;
+        var beganAtCurrent = position == current;
         for (var tries = 0; ; )
         {
-            var place = turn % _servers.Length;
+            var place = position % _servers.Length;
             var server = next ?? _servers[place];
             NodeFailure failure;
             try
@@ -289,7 +289,7 @@ internal sealed class Cluster
             }
 
             next = null;
-            turn = place + 1;
+            position = place + 1;
             if (++tries < _servers.Length)
             {
                 continue;

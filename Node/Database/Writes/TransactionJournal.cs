@@ -29,7 +29,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
             "The transaction's statements had a different result when they were repeated. It was rolled back; run it again."
         );
 
-    /// <summary>The error if a statement of a delegated lock has another result on the leader.</summary>
+    /// <summary>The error if a statement that ran under a delegated lock has another result on the leader.</summary>
     internal static Failure Differs { get; } =
         new(
             FailureCode.TransactionLost,
@@ -37,7 +37,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
                 + "damaged. The transaction was rolled back; run it again from the beginning."
         );
 
-    /// <summary>The statements of a delegated lock that the leader has not executed with the same results yet (docs/adr/0053).</summary>
+    /// <summary>The statements that ran under a delegated lock, until the leader has repeated their results (docs/adr/0053).</summary>
     public Queue<SeenResult> Unchecked { get; set; } = [];
 
     /// <summary>Whether there are any. Until they are checked, the other properties do not include them.</summary>

@@ -121,7 +121,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         return null;
     }
 
-    /// <summary>Executes the statements of a delegated lock as if the client sent them now, and compares their results.</summary>
+    /// <summary>Executes the statements from a delegated lock as if the client sent them now, and compares their results.</summary>
     private Failure? Check(TransactionJournal transaction, WriteRights rights)
     {
         while (transaction.CheckFailure is null && transaction.Unchecked.TryPeek(out var seen))

@@ -8,8 +8,9 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Remembers on disk which of this node's files are copies, because a copy is not independent of what it was copied from (ADR 44). Thread
-/// safe. <code>
+/// Remembers on disk which of this node's files are copies, because a copy is not independent of what it was copied from (ADR 44).
+/// Thread safe.
+/// <code>
 /// copies    lines "index origin is-complete name"; the last one of a file counts
 /// </code>
 /// </summary>

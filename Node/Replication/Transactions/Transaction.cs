@@ -48,7 +48,7 @@ internal abstract record TransactionPlace
     public record OnLeader(NodeId Leader, Term Term, int RequestCount) : TransactionPlace;
 
     /// <summary>
-    /// The leader has delegated the write lock to its node, so this node executes its statements (<see cref="DelegatedLocks"/>). That ends
+    /// The leader has delegated the write lock to this node, which executes the statements itself (<see cref="DelegatedLocks"/>). That ends
     /// when the leader has answered the request or commit that returns the write lock.
     /// </summary>
     public sealed record WithDelegatedLock(NodeId Leader, Term Term, int RequestCount, DelegatedLock Lock)

@@ -75,7 +75,7 @@ internal sealed class Lane(string name, TimeProvider time)
     public int WaitingCount { get; set; }
 
     /// <summary>Its place among the lanes that may have a step, or null.</summary>
-    public LinkedListNode<Lane>? Turn { get; set; }
+    public LinkedListNode<Lane>? CandidateNode { get; set; }
 
     /// <summary>Whether a step may begin an entry in it, or sync it.</summary>
     public bool IsFree => Worker is null && Open is null && Repair is null;
@@ -84,7 +84,7 @@ internal sealed class Lane(string name, TimeProvider time)
     public bool IsDrained => IsFree && Backlog.Count == 0;
 
     /// <summary>Whether it would be the same if it were created again, apart from its pacer.</summary>
-    public bool IsIdle => IsDrained && Turn is null && CompactAt is null && !OwesTerm;
+    public bool IsIdle => IsDrained && CandidateNode is null && CompactAt is null && !OwesTerm;
 
     /// <summary>The next entry of the backlog, and those that may share its commit.</summary>
     public List<LaneEntry> NextEntries() =>

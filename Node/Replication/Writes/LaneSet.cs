@@ -61,15 +61,15 @@ internal sealed class LaneSet
         scope.Others.Count == 0 ? [this[scope.Lane]] : [this[scope.Lane], .. scope.Others.Select(n => this[n])];
 
     /// <summary>Makes a lane a candidate, because something has changed for it.</summary>
-    public void Touch(Lane lane) => lane.Turn ??= lane == Cluster ? null : Candidates.AddLast(lane);
+    public void Touch(Lane lane) => lane.CandidateNode ??= lane == Cluster ? null : Candidates.AddLast(lane);
 
     /// <summary>Ends a lane's candidacy until the next <see cref="Touch"/>.</summary>
     public void Skip(Lane lane)
     {
-        if (lane.Turn is { } turn)
+        if (lane.CandidateNode is { } node)
         {
-            Candidates.Remove(turn);
-            lane.Turn = null;
+            Candidates.Remove(node);
+            lane.CandidateNode = null;
         }
     }
 
