@@ -179,11 +179,9 @@ public sealed class DatabaseWriterTests : IDisposable
             Sql("INSERT INTO t VALUES (2)"),
             Sql("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n FROM c WHERE n < 0")
         );
-        var failure = writer
-            .Execute(endless, 1, _all, TimeSpan.FromMilliseconds(20))
-            .Should()
-            .BeOfType<WriteOutcome.Failed>()
-            .Subject.Failure;
+
+        // The limit must outlast the first statement, even on a busy machine.
+        var failure = writer.Execute(endless, 1, _all, TimeSpan.FromSeconds(2)).Should().BeOfType<WriteOutcome.Failed>().Subject.Failure;
         failure.Code.Should().Be(FailureCode.Timeout);
         failure.StatementIndex.Should().Be(1);
         writer.TransactionLost.Should().BeFalse();
