@@ -19,7 +19,9 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>The write's position in its entry, which gives it other random numbers than the rest of the entry.</summary>
     public int Ordinal { get; private init; }
 
-    /// <summary>The <see cref="ProtocolVersion"/> whose rules apply. Gates in the writer ask for this, never for the cluster's state.</summary>
+    /// <summary>
+    /// The <see cref="ProtocolVersion"/> whose rules apply. Gates in the writer ask for this, never for the cluster's state.
+    /// </summary>
     public int Protocol { get; private init; }
 
     /// <summary>Whether the statements form a transaction, in which reads and changes of settings are allowed.</summary>

@@ -5,9 +5,9 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// The savepoint of a write, so that it can fail without affecting other writes of the entry.
-/// <para>The effect of a write must depend only on the content, the write and the entry's context. SQLite's last rowid and number of changes
-/// survive a rollback but not a restart, so they are set to 0 and 1 before each write. Replicas use the same savepoints as the leader,
-/// because full-text indexes write their data at savepoints.</para>
+/// <para>The effect of a write must depend only on the content, the write and the entry's context. SQLite's last rowid and number of
+/// changes survive a rollback but not a restart, so they are set to 0 and 1 before each write. Replicas use the same savepoints as the
+/// leader, because full-text indexes write their data at savepoints.</para>
 /// <para>A savepoint copies each changed page to a temporary file. So the first write of a transaction has none, unless virtual tables
 /// could notice that. If it fails, the transaction begins again.</para>
 /// </summary>
