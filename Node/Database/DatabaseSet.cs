@@ -322,26 +322,9 @@ internal sealed class DatabaseSet : IDisposable
         : name == _historyName ? new(FailureCode.Forbidden, $"The database \"{name}\" is read-only; only the cluster writes to it.")
         : null;
 
-    /// <inheritdoc cref="DatabaseWriter.Step"/>
-    public StepOutcome Step(string name, TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit)
-    {
-        using var lease = _databases.LeaseForWriting(name);
-        return lease.Writer.Step(transaction, statement, rights, limit);
-    }
-
-    /// <inheritdoc cref="DatabaseWriter.Check"/>
-    public StepOutcome Check(string name, TransactionJournal transaction, WriteRights rights, TimeSpan limit)
-    {
-        using var lease = _databases.LeaseForWriting(name);
-        return lease.Writer.Check(transaction, rights, limit);
-    }
-
-    /// <inheritdoc cref="DatabaseWriter.Describe"/>
-    public StepOutcome Describe(string name, TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit)
-    {
-        using var lease = _databases.LeaseForWriting(name);
-        return lease.Writer.Describe(transaction, statement, rights, limit);
-    }
+    /// <summary>Opens a database for the statements of an interactive transaction. The caller has its lane, and ends the lease.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be opened.</exception>
+    public DatabaseLease LeaseForWriting(string name) => _databases.LeaseForWriting(name);
 
     /// <summary>Rolls back the effects of a database's interactive transaction, if there is one.</summary>
     public void Suspend(string name)

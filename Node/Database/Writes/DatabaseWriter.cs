@@ -86,15 +86,7 @@ internal sealed class DatabaseWriter : IDisposable
         _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
         _statements = new(connection, _cache, _schema, _changes, _compactor, options, foreignKeys);
         _steps = new(connection, _transaction, _statements);
-        _writes = new(
-            connection,
-            _transaction,
-            _savepoint,
-            Cluster is null ? null : new(Cluster),
-            _statements,
-            options.ResultBytesMax,
-            _size
-        );
+        _writes = new(connection, _transaction, _savepoint, Cluster is null ? null : new(Cluster), _statements, _size);
     }
 
     /// <summary>The path of the file.</summary>
@@ -591,7 +583,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <inheritdoc cref="Step" path="/param"/>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
-        RunSteps(rights, () => Resume(transaction, rights, limit) ?? _steps.Describe(transaction, statement, rights));
+        RunSteps(rights, () => Resume(transaction, rights, limit) ?? _statements.Describe(transaction, statement, rights));
 
     /// <summary>Rolls back the effects of the current interactive transaction, if there is one, until it continues.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -739,7 +731,7 @@ internal sealed class DatabaseWriter : IDisposable
         LockAgain();
         _savepoint.Begin(ordinal: 0);
         Move(HasEntry ? WriterStage.TransactionOnEntry : WriterStage.Transaction, transaction);
-        _statements.BeginTransaction(transaction.WithoutForeignKeys);
+        _statements.BeginTransaction(transaction.Rules.WithoutForeignKeys);
         return _steps.Resume(transaction, _version, ContentTimeMs, rights, limit);
     }
 

@@ -4,7 +4,7 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Everything that statements on the writer may depend on, apart from the file. <see cref="StatementExecutor.Open"/> applies all of it to
-/// the connection at once, so that nothing remains from the previous client.
+/// the connection at once, so that nothing remains from the previous client. Complete a new scope with one of the methods <c>For</c>.
 /// </summary>
 /// <param name="Rights">The client's permissions, the memory for its results, and the token that interrupts the statements.</param>
 /// <param name="Limit">The time limit of all statements together, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
@@ -33,75 +33,42 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>Whether their rows are returned.</summary>
     public bool CollectsRows { get; private init; }
 
-    /// <summary>The result bytes at which they fail.</summary>
-    public long ResultBytesMax { get; private init; } = long.MaxValue;
-
-    /// <summary>The scope in which the leader executes a write for the first time.</summary>
-    /// <param name="ordinal">Its position in the entry, from 0.</param>
-    public static ExecutionScope OfProposal(
-        EntryContext entry,
-        WriteCommand write,
-        int ordinal,
-        WriteRights rights,
-        TimeSpan limit,
-        long resultBytesMax
-    )
-    {
-        // An offline write compares its generated keys with those that its client has seen.
-        var needsRows = !rights.DiscardsRows || write.Offline?.TimeMs is not null;
-        return OfWrite(new(ExecutionMode.Proposal, rights, limit) { ResultBytesMax = resultBytesMax }, entry, write, ordinal, needsRows);
-    }
-
-    /// <summary>The scope of a write from the log.</summary>
-    /// <param name="ordinal">Its position in the entry, from 0.</param>
-    /// <param name="needsRows">Whether a client waits for its rows.</param>
-    public static ExecutionScope OfReplay(EntryContext entry, WriteCommand write, int ordinal, bool needsRows, CancellationToken stop) =>
-        OfWrite(Unlimited(stop), entry, write, ordinal, needsRows);
-
-    /// <summary>The scope of one statement of an open transaction, whose result its client gets or has got.</summary>
-    public static ExecutionScope OfStep(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit)
-    {
-        // Only the counters show which row a statement has inserted.
-        rights = rights with { FindsKeys = transaction.HidesRowids && statement.Counters is not null };
-        return OfTransaction(
-            new(ExecutionMode.Step, rights, limit) { CollectsRows = true, ResultBytesMax = rights.ResultBytesMax },
-            transaction.Context,
-            transaction.Protocol
-        );
-    }
-
-    /// <summary>The scope in which the effects of an open transaction are restored, on the content on which it has run before.</summary>
-    public static ExecutionScope OfRepetition(TransactionJournal transaction, CancellationToken stop) =>
-        OfTransaction(Unlimited(stop), transaction.Context, transaction.Protocol);
-
-    private static ExecutionScope Unlimited(CancellationToken stop) =>
-        new(ExecutionMode.Replay, new(MayChangeSchema: true) { Interruption = stop }, Timeout.InfiniteTimeSpan);
-
-    /// <summary>The clients of interactive transactions and offline writes have seen results already, so these keep their time.</summary>
-    private static ExecutionScope OfWrite(ExecutionScope scope, EntryContext entry, WriteCommand write, int ordinal, bool needsRows) =>
+    /// <summary>The scope of a write in an entry. The leader and all replicas get the same time and random numbers from it.</summary>
+    /// <param name="ordinal">The write's position in the entry, from 0.</param>
+    public ExecutionScope For(EntryContext entry, WriteCommand write, int ordinal) =>
         write.Interactive is { } transaction
-            ? OfTransaction(scope, transaction, entry.Protocol)
-            : scope with
+            ? For(transaction, entry.Protocol)
+            : this with
             {
+                // The client of an offline write has seen a result already, so the write keeps its time and seed.
                 TimeMs = write.Offline?.TimeMs ?? entry.TimeMs,
                 Seed = write.Offline?.Seed ?? entry.Seed,
                 Ordinal = write.Offline is null ? ordinal : 0,
                 Protocol = entry.Protocol,
                 IsTransaction = write.IsTransaction,
 
-                // The result that is stored for an idempotency key includes the rows.
-                CollectsRows = needsRows || write.IdempotencyKey is not null,
+                // The rows are also stored with an idempotency key, and the leader compares those of an offline write.
+                CollectsRows =
+                    !Rights.DiscardsRows
+                    || write.IdempotencyKey is not null
+                    || (Mode == ExecutionMode.Proposal && write.Offline?.TimeMs is not null),
             };
 
-    private static ExecutionScope OfTransaction(ExecutionScope scope, TransactionContext transaction, int protocol) =>
-        scope with
+    /// <summary>The scope of statements of an interactive transaction. Only a step returns rows.</summary>
+    public ExecutionScope For(TransactionContext transaction, int protocol) =>
+        this with
         {
             TimeMs = transaction.TimeMs,
             Seed = transaction.Seed,
             Protocol = protocol,
             IsTransaction = true,
             IsInteractive = true,
+            CollectsRows = Mode == ExecutionMode.Step,
         };
+
+    /// <summary>Begins the scope of statements that have succeeded before. Only the token can still stop them.</summary>
+    public static ExecutionScope Replay(bool needsRows, CancellationToken stop) =>
+        new(ExecutionMode.Replay, new(MayChangeSchema: true) { Interruption = stop, DiscardsRows = !needsRows }, Timeout.InfiniteTimeSpan);
 }
 
 /// <summary>Why the writer executes statements. The mode may decide whether a statement is refused, but never what it writes.</summary>

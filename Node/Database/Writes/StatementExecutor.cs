@@ -159,16 +159,18 @@ internal sealed class StatementExecutor(
 
     /// <summary>Compiles a statement without executing it. The result is a <see cref="StatementDescription"/>.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public StatementOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights)
+    public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights)
     {
-        using var open = Open(ExecutionScope.OfStep(transaction, statement, rights, options.BusyTimeout));
+        using var open = Open(
+            new ExecutionScope(ExecutionMode.Step, rights, options.BusyTimeout).For(transaction.Context, transaction.Protocol)
+        );
         var run = new RunningStatement(statement, default, null, connection.LastInsertId) { Kind = InteractiveStatementKind.Read };
         if (cache.TryGet(statement.Sql, out var prepared, out run.Failure))
         {
             run.Result = StatementDescription.Of(connection, prepared).ToResult();
         }
 
-        return Finish(run);
+        return new(Finish(run).Result, run.Failure);
     }
 
     public void Dispose()
@@ -183,7 +185,7 @@ internal sealed class StatementExecutor(
     private void Apply(ExecutionScope? scope)
     {
         _scope = scope;
-        _runner.ResultBytesLeft = scope?.ResultBytesMax ?? 0;
+        _runner.ResultBytesLeft = scope?.Mode == ExecutionMode.Proposal ? options.ResultBytesMax : scope?.Rights.ResultBytesMax ?? 0;
         _runner.KeptBytesLeft = scope?.Rights.ResultBytesMax ?? 0;
         _runner.ResultMemory = scope?.Rights.ResultMemory;
         (connection.Authorizer.IsDescribing, connection.Authorizer.Bypass) = (false, true);

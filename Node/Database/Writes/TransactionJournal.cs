@@ -49,11 +49,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     /// <summary>Its time and random seed. The time moves on when its statements are repeated after other writes.</summary>
     public TransactionContext Context { get; set; } = context;
 
-    /// <inheritdoc cref="TransactionRules.WithoutForeignKeys"/>
-    public bool WithoutForeignKeys => rules.WithoutForeignKeys;
-
-    /// <inheritdoc cref="TransactionRules.HidesRowids"/>
-    public bool HidesRowids => rules.HidesRowids;
+    public TransactionRules Rules => rules;
 
     /// <summary>The entry whose content its first reads have seen; null if it has made none before it came to the leader.</summary>
     public long? BasisIndex { get; init; }

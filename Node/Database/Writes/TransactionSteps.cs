@@ -35,13 +35,6 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         return outcome;
     }
 
-    /// <summary>Returns the parameters and columns of a statement, in a transaction whose effects are present.</summary>
-    public StepOutcome Describe(TransactionJournal transaction, Statement statement, WriteRights rights)
-    {
-        var (result, failure, _) = statements.Describe(transaction, statement, rights);
-        return new(result, failure);
-    }
-
     /// <summary>Makes the effects of a transaction present, by executing its earlier statements again.</summary>
     /// <param name="version">The content. If it is new to the transaction, the results are compared with those that the client saw.</param>
     /// <param name="timeMs">The time of its last entry, in milliseconds since 1970 UTC.</param>
@@ -66,7 +59,9 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
     /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
     private Failure? Repeat(TransactionJournal transaction, WriteRights rights)
     {
-        using var scope = statements.Open(ExecutionScope.OfRepetition(transaction, rights.Interruption));
+        using var scope = statements.Open(
+            ExecutionScope.Replay(needsRows: false, rights.Interruption).For(transaction.Context, transaction.Protocol)
+        );
         long rowsAffected = 0;
         foreach (var (i, statement) in transaction.Statements.Index())
         {
@@ -155,7 +150,11 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         TimeSpan limit
     )
     {
-        using var scope = statements.Open(ExecutionScope.OfStep(transaction, statement, rights, limit));
+        // Only the counters show which row a statement has inserted.
+        rights = rights with { FindsKeys = transaction.Rules.HidesRowids && statement.Counters is not null };
+        using var scope = statements.Open(
+            new ExecutionScope(ExecutionMode.Step, rights, limit).For(transaction.Context, transaction.Protocol)
+        );
         try
         {
             return statements.Run(statement, ordinals);

@@ -9,7 +9,6 @@ namespace DistDb.Node.Database.Writes;
 /// </summary>
 /// <param name="savepoint">Contains the current write.</param>
 /// <param name="operations">Null unless this is the cluster's file, which alone gets operations.</param>
-/// <param name="resultBytesMax">Maximum result bytes of a client's write.</param>
 /// <param name="size">Limits the size of the database.</param>
 internal sealed class WriteExecutor(
     Connection connection,
@@ -17,7 +16,6 @@ internal sealed class WriteExecutor(
     WriteSavepoint savepoint,
     OperationExecutor? operations,
     StatementExecutor statements,
-    long resultBytesMax,
     SizeLimit size
 ) : IDisposable
 {
@@ -75,7 +73,7 @@ internal sealed class WriteExecutor(
         {
             return UsedSchema.FindChange(connection, command) is { } changed
                 ? new WriteOutcome.Failed(changed)
-                : ExecuteStatements(entry, command, ordinal, rights, limit);
+                : ExecuteStatements(entry, command, ordinal, new(ExecutionMode.Proposal, rights, limit));
         }
         catch (StorageFailedException e) when (WriterTransaction.IsOfWriteAlone(e, rights))
         {
@@ -101,7 +99,7 @@ internal sealed class WriteExecutor(
 
         try
         {
-            return ReplayStatements(entry, command, ordinal, collectRows, interruption);
+            return ExecuteStatements(entry, command, ordinal, ExecutionScope.Replay(collectRows, interruption));
         }
         catch (StorageFailedException e) when (e.IsInternalError && e.SqliteCode == SqliteErrors.CorruptVirtualTable)
         {
@@ -185,41 +183,34 @@ internal sealed class WriteExecutor(
         return new([_receipts.Read(epochStart.Offline!.Outbox).ToResult()], default);
     }
 
-    private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, WriteRights rights, TimeSpan limit)
+    /// <summary>The leader and the replicas share this path, so that they write the same. Only the leader may refuse the result.</summary>
+    private WriteOutcome ExecuteStatements(EntryContext entry, WriteCommand command, int ordinal, ExecutionScope scope)
     {
-        var bytesBefore = size.Begin(command);
+        var (rights, isProposal) = (scope.Rights, scope.Mode == ExecutionMode.Proposal);
+        var bytesBefore = isProposal ? size.Begin(command) : null;
         savepoint.Begin(ordinal, command);
         var results = new StatementResult[command.Statements.Count];
         Failure? failure;
-        using (statements.Open(ExecutionScope.OfProposal(entry, command, ordinal, rights, limit, resultBytesMax)))
+        using (statements.Open(scope.For(entry, command, ordinal)))
         {
+            var comparesKeys = isProposal && command.Offline?.TimeMs is not null;
             failure = RunStatements(command, results)
                 ?? (statements.KeptBytesLeft < 0 ? NoMemorySetApart(rights.ResultBytesMax - statements.KeptBytesLeft) : null)
-                ?? (command.Offline?.TimeMs is null ? null : GeneratedKeys.Compare(command, results, "Nothing was changed."));
+                ?? (comparesKeys ? GeneratedKeys.Compare(command, results, "Nothing was changed.") : null);
 
             // The client of an interactive transaction already has the counters.
             failure = failure is not null && command.Interactive is null ? failure with { Counters = statements.Counters } : failure;
         }
 
+        var effect = new WriteEffect(failure is null ? results.Sum(result => result.RowsAffected) : 0, connection.LastInsertId);
+        var rememberedBytesMax = isProposal ? DatabaseOptions.RememberedBytesMax : long.MaxValue;
+        failure ??= (rights.Expected is { } expected && expected != effect ? TransactionJournal.Irreproducible : null)
+            ?? (bytesBefore is { } before ? size.Check(before, statements.OnlyDeletes) : null)
+            ?? Remember(entry, command, command.Interactive is null ? results : [], rememberedBytesMax);
         if (failure is not null)
         {
             savepoint.Rollback();
             return new WriteOutcome.Failed(failure);
-        }
-
-        var effect = Observe(results);
-        if (rights.Expected is { } expected && expected != effect)
-        {
-            savepoint.Rollback();
-            return new WriteOutcome.Failed(TransactionJournal.Irreproducible);
-        }
-
-        var tooLarge = (bytesBefore is { } before ? size.Check(before, statements.OnlyDeletes) : null)
-            ?? Remember(entry, command, command.Interactive is null ? results : [], DatabaseOptions.RememberedBytesMax);
-        if (tooLarge is not null)
-        {
-            savepoint.Rollback();
-            return new WriteOutcome.Failed(tooLarge);
         }
 
         if (command.Offline is not null && !rights.IsTentative)
@@ -227,46 +218,12 @@ internal sealed class WriteExecutor(
             _receipts.Store(command, entry);
         }
 
-        effect = effect with { Hash = savepoint.Release(entry) };
-        return new WriteOutcome.Succeeded(results, effect)
+        return new WriteOutcome.Succeeded(results, effect with { Hash = savepoint.Release(entry) })
         {
-            Summary = statements.Summary,
+            Summary = isProposal ? statements.Summary : null,
             OnlyReads = statements.OnlyReads,
             Tables = rights.FindsKeys ? UsedSchema.Of(connection, command.Statements) : [],
         };
-    }
-
-    private WriteOutcome ReplayStatements(
-        EntryContext entry,
-        WriteCommand command,
-        int ordinal,
-        bool collectRows,
-        CancellationToken interruption
-    )
-    {
-        savepoint.Begin(ordinal, command);
-        var results = new StatementResult[command.Statements.Count];
-        Failure? failure;
-        using (statements.Open(ExecutionScope.OfReplay(entry, command, ordinal, collectRows, interruption)))
-        {
-            failure = RunStatements(command, results);
-        }
-
-        if (failure is not null)
-        {
-            savepoint.Rollback();
-            return new WriteOutcome.Failed(failure);
-        }
-
-        var effect = Observe(results);
-        _ = Remember(entry, command, command.Interactive is null ? results : []);
-        if (command.Offline is not null)
-        {
-            _receipts.Store(command, entry);
-        }
-
-        effect = effect with { Hash = savepoint.Release(entry) };
-        return new WriteOutcome.Succeeded(results, effect);
     }
 
     /// <summary>Executes a write's statements in the open scope, up to the first that fails.</summary>
@@ -298,16 +255,5 @@ internal sealed class WriteExecutor(
         {
             statements.EndTransaction();
         }
-    }
-
-    private WriteEffect Observe(StatementResult[] results)
-    {
-        long rowsAffected = 0;
-        foreach (var result in results)
-        {
-            rowsAffected += result.RowsAffected;
-        }
-
-        return new(rowsAffected, connection.LastInsertId);
     }
 }

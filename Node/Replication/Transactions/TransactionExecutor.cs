@@ -83,11 +83,12 @@ internal sealed class TransactionExecutor(
         };
 
         // The statements of a delegated lock come first, because they count towards the size.
+        using var lease = databases.LeaseForWriting(start.Database);
         var outcome =
-            content.HasUnchecked && databases.Check(start.Database, content, rights, limit) is { IsOver: true } lost ? lost
+            content.HasUnchecked && lease.Writer.Check(content, rights, limit) is { IsOver: true } lost ? lost
             : FindExcess(content, statement) is { } excess ? new(null, excess)
-            : request.Describes ? databases.Describe(start.Database, content, statement, rights, limit)
-            : databases.Step(start.Database, content, statement, rights, limit);
+            : request.Describes ? lease.Writer.Describe(content, statement, rights, limit)
+            : lease.Writer.Step(content, statement, rights, limit);
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
     }
 

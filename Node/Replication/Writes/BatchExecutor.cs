@@ -403,7 +403,7 @@ internal sealed class BatchExecutor(
             Statements = content!.LoggedStatements,
             Interactive = content.Context,
             Delegated = null,
-            WithoutForeignKeys = content.WithoutForeignKeys,
+            WithoutForeignKeys = content.Rules.WithoutForeignKeys,
         };
         write = write with { Command = commit, Master = content.Master };
         rights = rights with { Expected = content.Effect, MayChangeSchema = run.Rules.MayChangeSchema(write.SchemaNode, commit.Client) };

@@ -202,7 +202,7 @@ internal sealed class EffectScript : IDisposable
             IsTransaction = true,
             Interactive = transaction.Context,
             IdempotencyKey = KeyOf(options),
-            WithoutForeignKeys = transaction.WithoutForeignKeys,
+            WithoutForeignKeys = transaction.Rules.WithoutForeignKeys,
         };
         var outcome = entry.Execute(commit, rights with { Expected = transaction.Effect });
         return outcome is WriteOutcome.Succeeded done ? Describe(done.Effect) : Describe(((WriteOutcome.Failed)outcome).Failure);
