@@ -88,19 +88,26 @@ internal sealed class ArchiveReplay : IDisposable
 
         var context = ContextOf(archived, batch);
         UseSqliteOf(archived);
-        ApplyToStaging(archived, batch, context);
+
+        // An entry has either writes to one database, or an operation.
+        var written = batch.Writes[0].Command is { Operation: null } write ? write.Database : null;
+        if (written is not null && _stagingNames.Contains(written))
+        {
+            ApplyToStaging(archived, batch, context, written);
+        }
+
         if (context.Index <= _backupIndex)
         {
             // The backup already contains its other effects.
             return;
         }
 
-        if (_database is not null && Replay(archived, batch, context, _name, _database))
+        if (_database is not null && written == _name)
         {
+            Replay(archived, batch, context, _database);
             Count(_database);
         }
 
-        // An operation is always the last write of its entry.
         switch (batch.Writes[^1].Command.Operation)
         {
             case CreateDatabaseOperation create when create.Name == _name && _database is null && _name != DatabaseName.Main.Value:
@@ -165,24 +172,12 @@ internal sealed class ArchiveReplay : IDisposable
             ChangesBytesMax = null,
         };
 
-    private void ApplyToStaging(ArchivedEntry archived, WriteBatch batch, EntryContext context)
+    private void ApplyToStaging(ArchivedEntry archived, WriteBatch batch, EntryContext context, string name)
     {
-        foreach (
-            var name in batch
-                .Writes.Where(w => w.Command.Operation is null && _stagingNames.Contains(w.Command.Database))
-                .Select(w => w.Command.Database)
-                .Distinct()
-        )
+        var staging = _staging.GetValueOrDefault(name) ?? (_staging[name] = DatabaseWriter.Open(PathOf(name), _options));
+        if (context.Index > staging.AppliedIndex)
         {
-            if (!_staging.TryGetValue(name, out var staging))
-            {
-                staging = _staging[name] = DatabaseWriter.Open(PathOf(name), _options);
-            }
-
-            if (context.Index > staging.AppliedIndex)
-            {
-                Replay(archived, batch, context, name, staging);
-            }
+            Replay(archived, batch, context, staging);
         }
     }
 
@@ -212,24 +207,15 @@ internal sealed class ArchiveReplay : IDisposable
         }
     }
 
-    /// <summary>Executes an entry's writes to one database. False if there are none.</summary>
-    private bool Replay(ArchivedEntry archived, WriteBatch batch, EntryContext context, string name, DatabaseWriter writer)
+    /// <summary>Executes an entry's writes in their database.</summary>
+    private void Replay(ArchivedEntry archived, WriteBatch batch, EntryContext context, DatabaseWriter writer)
     {
-        var ordinals = Enumerable
-            .Range(0, batch.Writes.Count)
-            .Where(i => batch.Writes[i].Command is { Operation: null } command && command.Database == name)
-            .ToList();
-        if (ordinals.Count == 0)
-        {
-            return false;
-        }
-
         if (archived.Overruled is null)
         {
             writer.Begin(context);
             try
             {
-                ordinals.ForEach(i => writer.Replay(batch.Writes[i], i, collectRows: false));
+                ReplayAll();
             }
             catch (ReplayMismatchException)
             {
@@ -237,14 +223,14 @@ internal sealed class ArchiveReplay : IDisposable
                 writer.Rollback();
                 writer.Begin(context);
                 writer.ResetConnection();
-                ordinals.ForEach(i => writer.Replay(batch.Writes[i], i, collectRows: false));
+                ReplayAll();
             }
 
             writer.Commit();
-            return true;
+            return;
         }
 
-        var entry = new OverruledEntry(batch, ordinals);
+        var entry = new OverruledEntry(batch);
         writer.Begin(context);
         while (!entry.TryCommit(writer, i => writer.Apply(batch.Writes[i], i, collectRows: false), writer.CommitOrDiverge))
         {
@@ -263,7 +249,13 @@ internal sealed class ArchiveReplay : IDisposable
             );
         }
 
-        return true;
+        void ReplayAll()
+        {
+            foreach (var (ordinal, write) in batch.Writes.Index())
+            {
+                writer.Replay(write, ordinal, collectRows: false);
+            }
+        }
     }
 
     /// <summary>The reason why an overruled entry may have had another result on the nodes than here; null if there is none.</summary>

@@ -7,10 +7,9 @@ namespace DistDb.Node.Database.Writes;
 /// restore from the archive must leave out the same writes, or the restored data would not be the cluster's.
 /// </summary>
 /// <param name="batch">The entry's writes.</param>
-/// <param name="ordinals">The positions of those that belong to the file, from 0 and in ascending order.</param>
-internal sealed class OverruledEntry(WriteBatch batch, IEnumerable<int> ordinals)
+internal sealed class OverruledEntry(WriteBatch batch)
 {
-    private readonly List<int> _remaining = [.. ordinals];
+    private readonly List<int> _remaining = [.. Enumerable.Range(0, batch.Writes.Count)];
     private readonly SortedDictionary<int, WriteOutcome> _outcomes = [];
 
     /// <summary>The outcome of each write, by its position, after the entry was committed.</summary>

@@ -103,7 +103,7 @@ internal sealed class DivergentEntries(
     private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, WriteBatch batch)
     {
         var writes = batch.Writes;
-        var entry = new OverruledEntry(batch, Enumerable.Range(0, writes.Count));
+        var entry = new OverruledEntry(batch);
         var isAwaited = new bool[writes.Count];
         while (true)
         {
