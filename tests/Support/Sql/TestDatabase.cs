@@ -19,10 +19,16 @@ internal sealed class TestDatabase : IDisposable
     private readonly Lazy<ReadPool> _readers;
     private long _sequence;
 
-    public TestDatabase(DatabaseOptions? options = null, string name = "main")
+    /// <summary>Creates an empty database, or one with the content that <see cref="FileWith"/> has returned.</summary>
+    public TestDatabase(DatabaseOptions? options = null, string name = "main", byte[]? content = null)
     {
         _options = options ?? new();
         Path = global::System.IO.Path.Combine(_folder.FullName, name + ".db");
+        if (content is not null)
+        {
+            File.WriteAllBytes(Path, content);
+        }
+
         Writer = DatabaseWriter.Open(Path, _options);
         _readers = new(() => new(Path, _options));
     }
@@ -35,6 +41,16 @@ internal sealed class TestDatabase : IDisposable
     public DatabaseWriter Writer { get; private set; }
 
     public ReadPool Readers => _readers.Value;
+
+    /// <summary>Returns the file of a database that has executed some statements.</summary>
+    public static byte[] FileWith(params string[] statements)
+    {
+        using var database = new TestDatabase();
+        database.Do(statements);
+        byte[] content = [];
+        database.Restart(() => content = File.ReadAllBytes(database.Path));
+        return content;
+    }
 
     public static Statement Sql(string sql, params SqlValue[] parameters) =>
         new(sql, parameters.Length == 0 ? StatementParameters.None : StatementParameters.FromPositional(parameters));

@@ -8,20 +8,20 @@ namespace DistDb.Tests.Unit.Database;
 
 public sealed class ClassificationTests : IDisposable
 {
-    private readonly TestDatabase _database = new();
+    // Copying the file is much cheaper than creating its schema for each of the many tests.
+    private static readonly byte[] _file = TestDatabase.FileWith(
+        "CREATE TABLE t(a INTEGER PRIMARY KEY, b TEXT)",
+        "CREATE TABLE u(a, b)",
+        "CREATE INDEX t_b ON t(b)",
+        "CREATE VIEW v AS SELECT a, b FROM t",
+        "CREATE TRIGGER v_insert INSTEAD OF INSERT ON v BEGIN INSERT INTO t(b) VALUES (new.b); END",
+        "CREATE VIRTUAL TABLE f USING fts5(body)",
+        "CREATE VIRTUAL TABLE f4 USING fts4(body)",
+        "CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)",
+        "ANALYZE"
+    );
 
-    public ClassificationTests() =>
-        _database.Do(
-            "CREATE TABLE t(a INTEGER PRIMARY KEY, b TEXT)",
-            "CREATE TABLE u(a, b)",
-            "CREATE INDEX t_b ON t(b)",
-            "CREATE VIEW v AS SELECT a, b FROM t",
-            "CREATE TRIGGER v_insert INSTEAD OF INSERT ON v BEGIN INSERT INTO t(b) VALUES (new.b); END",
-            "CREATE VIRTUAL TABLE f USING fts5(body)",
-            "CREATE VIRTUAL TABLE f4 USING fts4(body)",
-            "CREATE VIRTUAL TABLE r USING rtree(id, x0, x1)",
-            "ANALYZE"
-        );
+    private readonly TestDatabase _database = new(content: _file);
 
     public void Dispose() => _database.Dispose();
 
