@@ -94,6 +94,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_follower_does_not_wait_for_a_sender_that_has_died()
     {
         await using var cluster = await StartAsync();
@@ -108,6 +109,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_follower_waits_only_a_second_for_a_sender_that_is_silent_but_looks_connected()
     {
         await using var cluster = await StartAsync();
@@ -355,6 +357,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Databases_that_have_arrived_survive_a_restart_and_the_death_of_their_sender()
     {
         await using var cluster = await StartAsync();

@@ -241,6 +241,7 @@ public sealed class DiskFaultTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(DiskFault.NoMemory, FailureCode.TooLarge)]
     [InlineData(SqliteErrors.Corrupt, FailureCode.SqlError)]
     [InlineData(SqliteErrors.NotADatabase, FailureCode.SqlError)]

@@ -89,6 +89,7 @@ public sealed class HealingTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("a", true)]
     [InlineData("a", false)]
     [InlineData("main", false)]
@@ -304,6 +305,7 @@ public sealed class HealingTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task The_record_of_a_copy_ends_with_its_database(bool missesDrop)

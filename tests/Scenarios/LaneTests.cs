@@ -402,6 +402,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_rollback_stops_the_running_statement_of_its_transaction()
     {
         await using var cluster = await StartAsync();

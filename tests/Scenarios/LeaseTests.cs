@@ -83,6 +83,7 @@ public sealed class LeaseTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Distant_follower_loses_its_lease_and_gets_it_back_when_it_is_near()
     {
         await using var cluster = await StartAsync(holder: 2);

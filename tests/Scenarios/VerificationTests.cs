@@ -79,6 +79,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task What_a_node_has_reported_before_its_restart_does_not_confirm_its_files()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _verified);
@@ -753,6 +754,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_leader_does_not_wait_for_a_comparison_with_a_node_that_has_lost_its_files()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);

@@ -39,6 +39,7 @@ public sealed class ClusterSecretTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "extended")]
     public async Task Nodes_that_start_together_get_the_same_secret()
     {
         using var start = new Barrier(8);

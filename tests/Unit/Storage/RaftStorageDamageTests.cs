@@ -45,6 +45,7 @@ public sealed class RaftStorageDamageTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Theory]
+    [Trait("Suite", "extended")]
     [InlineData(Damage.Garbage)]
     [InlineData(Damage.Zeros)]
     [InlineData(Damage.OtherPage)]
@@ -98,6 +99,7 @@ public sealed class RaftStorageDamageTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "extended")]
     public void A_flipped_bit_in_one_copy_of_the_header_loses_nothing()
     {
         var bytes = (byte[])_whole.Clone();
