@@ -25,10 +25,10 @@ internal static class ProtocolVersion
     public const int Current = Release06;
 
     /// <summary>
-    /// Gate: FTS5 tables with <c>contentless_delete</c> are opened again after each commit that has written to them. Before, what they
-    /// stored depended on when a node had last opened its file.
+    /// Gate: FTS5 tables with <c>contentless_delete</c> forget their pending rows at each commit. Before, what they stored
+    /// depended on when a node had last opened its file.
     /// </summary>
-    public const int ReopenedContentlessTables = Release06;
+    public const int NoPendingRowsAfterCommit = Release06;
 }
 
 /// <summary>

@@ -51,7 +51,7 @@ public sealed class ProtocolVersionTests
         cluster.Messages.Should().ContainMatch("The upgrade is complete*");
     }
 
-    /// <summary>The rule that shows the version is <see cref="ProtocolVersion.ReopenedContentlessTables"/>.</summary>
+    /// <summary>The rule that shows the version is <see cref="ProtocolVersion.NoPendingRowsAfterCommit"/>.</summary>
     [Scenario]
     public async Task Interactive_transaction_follows_the_protocol_of_the_cluster_without_another_write()
     {

@@ -12,7 +12,7 @@ namespace DistDb.Node.Database.Writes;
 /// or <see cref="Rollback"/>.
 /// <para>The effects of one interactive transaction may be present between entries, or on top of a proposed one. They are rolled back
 /// whenever the writer is needed for something else. The <see cref="WriterStage"/> says what is open. Only <see cref="Move"/> changes it,
-/// and <see cref="CheckStage"/> compares it with the connection after each call.</para>
+/// and <see cref="CheckStage"/> compares it with the connection whenever a call has run statements or changed the stage.</para>
 /// <para><see cref="StatementExecutor"/> decides what a statement leaves behind in the connection. The writer's parts have no locks of
 /// their own, so only the writer may use them.</para>
 /// </summary>
@@ -414,6 +414,11 @@ internal sealed class DatabaseWriter : IDisposable
     {
         Restore(_entry.Index);
         RequireEntry();
+        if (_entry.Protocol >= ProtocolVersion.NoPendingRowsAfterCommit)
+        {
+            _schema.DiscardPendingRows();
+        }
+
         _executed.Clear();
         _changeLog.End(_entry, isNew: IsCreatedByEntry);
         _state.StoreApplied(_entry);

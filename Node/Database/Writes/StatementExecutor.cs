@@ -125,7 +125,7 @@ internal sealed class StatementExecutor(
             throw new InvalidOperationException("An execution scope is already open.");
         }
 
-        if (scope.Protocol >= ProtocolVersion.ReopenedContentlessTables)
+        if (scope.Protocol >= ProtocolVersion.NoPendingRowsAfterCommit)
         {
             schema.ReopenContentlessTables();
         }

@@ -92,10 +92,22 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     }
 
     /// <summary>
-    /// Closes the virtual tables if an earlier commit has written to one with <c>contentless_delete</c>. Such a table still counts rows
-    /// without a token as pending, and adds them to its next segment (findings/sqlite-fts5-state-in-connection.sh). A replica that was
-    /// restarted in between would store another number. Within one SQLite transaction, all replicas count the same rows.
+    /// Must be called before a commit. A table with <c>contentless_delete</c> still counts rows without a token as pending after it, and
+    /// adds them to its next segment (findings/sqlite-fts5-state-in-connection.sh). A replica that was restarted in between would store
+    /// another number. Rolling back an empty savepoint resets that count, and costs much less than opening the table again.
     /// </summary>
+    public void DiscardPendingRows()
+    {
+        if (_hasWrittenContentless && HasWrittenVirtualTables)
+        {
+            _flush.Run();
+            connection.RunInternal("ROLLBACK TO flush");
+            _endFlush.Run();
+            _hasWrittenContentless = false;
+        }
+    }
+
+    /// <summary>Closes the virtual tables if a commit of the older protocol may have left pending rows in one.</summary>
     public void ReopenContentlessTables()
     {
         if (_hasWrittenContentless && !HasWrittenVirtualTables)
