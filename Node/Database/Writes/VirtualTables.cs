@@ -55,6 +55,9 @@ internal sealed class VirtualTables
                 _modules.ContainsKey(table) && statement.Summary != new StatementSummary("DROP TABLE", table)
             );
 
+    /// <summary>Notes that SQLite may have closed the tables, so that each one is prepared again for its next write.</summary>
+    public void OnClosed() => _prepared.Clear();
+
     /// <summary>Must be called before a statement writes to a virtual table.</summary>
     /// <returns>Why it is rejected, or null.</returns>
     public Failure? BeginWrite(string table)

@@ -104,6 +104,9 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
             connection.RunInternal("ROLLBACK TO flush");
             _endFlush.Run();
             _hasWrittenContentless = false;
+
+            // If a virtual table has just created a table of its own, the rollback has also closed all of them.
+            _virtualTables?.OnClosed();
         }
     }
 

@@ -82,6 +82,16 @@ public sealed class VirtualTableStateTests : IDisposable
         AssertEqual();
     }
 
+    // FTS3 creates its table of statistics during the merge. The rollback that discards pending rows then closes all virtual tables.
+    [Fact]
+    public void Rebuild_keeps_the_counter_of_settings_after_pending_rows_were_discarded()
+    {
+        Append(Write("INSERT INTO f5(f5, rank) VALUES ('rank', 'bm25(2.0)')"));
+        Append(Write("INSERT INTO c5 VALUES ('tea')"), Write("INSERT INTO f3(f3) VALUES ('merge=2,2')"));
+        Append(Write("INSERT INTO f5(f5) VALUES ('rebuild')"));
+        AssertEqual();
+    }
+
     [Fact]
     public void Setting_of_a_failed_write_is_not_used()
     {
