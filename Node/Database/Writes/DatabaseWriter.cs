@@ -21,6 +21,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>The last time that SQLite's date functions support: the end of the year 9999.</summary>
     internal const long TimeMsMax = 253_402_300_799_999;
 
+    private const string FindUserObject =
+        "SELECT name FROM sqlite_master WHERE ?1 NOT IN (substr(name, 1, 8), substr(tbl_name, 1, 8)) LIMIT 1";
+
     /// <summary>A statement on top of an entry delays the entry's commit, so a slower one waits for that.</summary>
     private static readonly TimeSpan _onEntryMax = TimeSpan.FromMilliseconds(50);
 
@@ -491,22 +494,12 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>Whether the database has anything other than internal tables.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal bool HasContent()
-    {
-        using var find = _connection.CreateInternal(
-            $"SELECT 1 FROM sqlite_master WHERE substr(name, 1, 8) <> '{InternalSchema.Prefix}' AND "
-                + $"substr(tbl_name, 1, 8) <> '{InternalSchema.Prefix}' LIMIT 1"
-        );
-        return find.Step();
-    }
+    internal bool HasContent() => _connection.ReadTexts(FindUserObject, InternalSchema.Prefix).Count > 0;
 
     /// <summary>Whether a table with exactly this name exists.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal bool HasTable(string name)
-    {
-        using var find = _connection.CreateInternal("SELECT 1 FROM sqlite_master WHERE type = 'table' AND name = ?1");
-        return find.Bind(1, name).Step();
-    }
+    internal bool HasTable(string name) =>
+        _connection.ReadTexts("SELECT name FROM sqlite_master WHERE type = 'table' AND name = ?1", name).Count > 0;
 
     /// <summary>Copies committed changes from SQLite's write-ahead log into the database file, and syncs it.</summary>
     /// <returns>The last entry that now survives a power failure. Null if readers or a full disk prevented a complete checkpoint, or
