@@ -135,6 +135,7 @@ public sealed class AvailabilityTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_log_restores_the_databases_after_a_power_loss_on_all_nodes()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -546,6 +546,7 @@ public sealed class CatchUpTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_node_with_the_only_copy_of_a_database_is_not_removed()
     {
         await using var cluster = await StartAsync();

@@ -94,6 +94,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Lagging_node_does_not_send_a_strong_read_after_an_earlier_database_of_that_name()
     {
         await using var source = await TenantCluster.StartAsync();
@@ -216,6 +217,7 @@ public sealed class DatabaseMoveTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Steps_need_the_id_and_the_state_of_the_current_move()
     {
         await using var source = await TenantCluster.StartAsync(size: 1);

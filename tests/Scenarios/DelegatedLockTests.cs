@@ -221,6 +221,7 @@ public sealed class DelegatedLockTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("write", "--transaction-idle")]
     [InlineData("snapshot", "--transaction-idle")]
     [InlineData("restore", "dropped or replaced")]
@@ -282,6 +283,7 @@ public sealed class DelegatedLockTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Client_that_sends_statements_is_not_idle()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -192,6 +192,7 @@ public sealed class DiskFaultTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(0)]
     [InlineData(2)]
     public async Task Read_errors_while_applying_an_entry_stop_the_node(int victim)

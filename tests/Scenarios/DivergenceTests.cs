@@ -78,6 +78,7 @@ public sealed class DivergenceTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("INSERT INTO w VALUES ('y', 1)")]
     [InlineData("INSERT OR ROLLBACK INTO w VALUES ('y', 1)")]
     public async Task Writes_that_succeed_only_on_a_damaged_leader_are_undone_on_all_nodes(string sql)
@@ -96,6 +97,7 @@ public sealed class DivergenceTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(0)]
     [InlineData(2)]
     public async Task A_node_that_waits_for_a_copy_decides_about_another_database(int bad)
@@ -128,6 +130,7 @@ public sealed class DivergenceTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Several_diverging_entries_of_a_leader_are_resolved()
     {
         await using var cluster = await StartWithRowsAsync();
@@ -200,6 +203,7 @@ public sealed class DivergenceTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Divergence_remains_undecided_until_a_majority_has_voted(bool isLeaderBad)
@@ -331,6 +335,7 @@ public sealed class DivergenceTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task The_end_of_a_tie_survives_restarts_after_one_file_is_replaced()
     {
         await using var cluster = await StartWithExtraRowsAsync("012");

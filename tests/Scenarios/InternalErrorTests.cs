@@ -91,6 +91,7 @@ public sealed class InternalErrorTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(typeof(RegexpFunction), new[] { 1 })]
     [InlineData(typeof(RegexpFunction), new[] { 1, 2 })]
     [InlineData(typeof(BatchExecutor), new[] { 0 }, nameof(BatchExecutor.Commit))]
@@ -104,6 +105,7 @@ public sealed class InternalErrorTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_copy_that_cannot_catch_up_is_replaced_by_a_later_one()
     {
         await using var cluster = await StartAsync();
@@ -229,6 +231,7 @@ public sealed class InternalErrorTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(0, true)]
     [InlineData(0, false)]
     [InlineData(1, true)]

@@ -56,6 +56,7 @@ public sealed class LaneTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(0)]
     [InlineData(1)]
     public async Task The_cluster_changes_on_a_node_that_executes_a_long_write(int busy)
@@ -265,6 +266,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_long_write_that_a_restore_interrupts_is_not_executed_on_the_restored_data()
     {
         await using var cluster = await StartAsync();
@@ -291,6 +293,7 @@ public sealed class LaneTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_rejected_or_repeated_drop_does_not_end_a_long_statement()
     {
         await using var cluster = await StartAsync();

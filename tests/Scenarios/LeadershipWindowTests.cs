@@ -62,6 +62,7 @@ public sealed class LeadershipWindowTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(Old)]
     [InlineData(Next)]
     [InlineData(Other)]
@@ -86,6 +87,7 @@ public sealed class LeadershipWindowTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(Old)]
     [InlineData(Next)]
     [InlineData(Other)]
@@ -181,6 +183,7 @@ public sealed class LeadershipWindowTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task All_writes_succeed_during_repeated_leader_changes()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -105,6 +105,7 @@ public sealed class LeaseTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Follower_beyond_the_reach_of_a_lease_asks_for_none_and_needs_one_round_for_a_read()
     {
         await using var cluster = await StartAsync(holder: 0);
@@ -123,6 +124,7 @@ public sealed class LeaseTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task New_leader_waits_for_a_holder_that_it_does_not_know()
     {
         await using var cluster = await StartAsync(holder: 2);
@@ -135,6 +137,7 @@ public sealed class LeaseTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Read_replica_has_no_lease_and_reads_strongly()
     {
         await using var cluster = await StartAsync(holder: 0);

@@ -58,6 +58,7 @@ public sealed class OfflineResultTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("CREATE INDEX by_state ON t(state)")]
     [InlineData("CREATE TABLE state(id INTEGER PRIMARY KEY, n REFERENCES t)")]
     [InlineData("ALTER TABLE t ADD price")]
@@ -137,6 +138,7 @@ public sealed class OfflineResultTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("*", true)]
     [InlineData("*", false)]
     [InlineData("outbox.db", true)]

@@ -45,6 +45,7 @@ public sealed class OutboxTests
 
     /// <summary>A write with an unknown outcome gets no tentative keys, so its client repeats it.</summary>
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(false, false, 0)]
     [InlineData(true, false, 1)]
     [InlineData(true, true, 0)]
@@ -104,6 +105,7 @@ public sealed class OutboxTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Writes_are_committed_at_once_again_under_steady_load()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ =>
@@ -144,6 +146,7 @@ public sealed class OutboxTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData(false, "was revoked")]
     [InlineData(true, "has expired")]
     public async Task The_token_is_checked_again(bool expires, string reason)

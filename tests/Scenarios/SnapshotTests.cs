@@ -59,6 +59,7 @@ public sealed class SnapshotTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_node_without_data_catches_up_and_keeps_its_data_after_a_restart()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _shortLogs);

@@ -247,6 +247,7 @@ public sealed class TransactionTests
     }
 
     [ScenarioTheory]
+    [Trait("Suite", "extended")]
     [InlineData("Concurrent", 20)]
     [InlineData("ReadOnly", 1000)]
     public async Task Transactions_of_dead_clients_do_not_fill_a_limit(string mode, int countMax)

@@ -257,6 +257,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task A_database_that_is_dropped_during_its_repair_needs_no_copy()
     {
         await using var cluster = await StartWithTenantsAsync(_verified, count: 2);
@@ -723,6 +724,7 @@ public sealed class VerificationTests
     }
 
     [Scenario]
+    [Trait("Suite", "extended")]
     public async Task Nodes_that_start_together_share_one_verification()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _verified, size: 5);

@@ -20,7 +20,11 @@ public sealed class SqlFeatureTests : IDisposable
     private readonly TestDatabase _steady = new();
     private readonly TestDatabase _restless = new();
 
-    public static TheoryData<string> Names => [.. SqlFeatures.All.Select(f => f.Name)];
+    /// <summary>Plain <c>dotnet test</c> compares every eighth feature with SQLite. <see cref="RecordedEffectsTests"/> runs all.</summary>
+    public static IEnumerable<TheoryDataRow<string>> Names =>
+        SqlFeatures.All.Select(
+            (f, i) => i % 8 == 0 ? new TheoryDataRow<string>(f.Name) : new(f.Name) { Traits = { ["Suite"] = ["extended"] } }
+        );
 
     public void Dispose()
     {
