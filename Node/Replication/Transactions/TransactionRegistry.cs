@@ -94,7 +94,7 @@ internal sealed class TransactionRegistry(
         }
     }
 
-    /// <summary>Rolls back a transaction that the leader has ended. With a delegated lock, it would otherwise go on in vain.</summary>
+    /// <summary>Rolls back a transaction that the leader has ended. With a delegated lock, it would otherwise continue.</summary>
     public void OnExpired(TransactionReply notice)
     {
         if (_transactions.TryGetValue(notice.Transaction, out var transaction) && transaction.Term == notice.Term)
