@@ -28,8 +28,12 @@ public sealed class SqlFeatureTests
     public async Task SQL_features_have_the_same_effects_in_the_previous_release(bool isLeaderPrevious)
     {
         var previous = Environment.GetEnvironmentVariable("PREVIOUS_DISTDB") ?? throw Prerequisites.Missing("tests/run.sh upgrade");
-        await using var cluster = ProcessCluster.Create(2, _ => ["--timeout", "50s", "--slow-elections"]);
-        foreach (var node in cluster.Nodes.Where(node => (node.Id < 2) == isLeaderPrevious))
+
+        // Two new nodes would otherwise form the cluster with their own protocol if the third one is slow to start.
+        string[] options = ["--timeout", "50s", "--slow-elections"];
+        bool IsPrevious(int id) => (id < 2) == isLeaderPrevious;
+        await using var cluster = ProcessCluster.Create(2, id => IsPrevious(id) ? options : [.. options, "--postpone-upgrade"]);
+        foreach (var node in cluster.Nodes.Where(node => IsPrevious(node.Id)))
         {
             node.Executable = previous;
         }
