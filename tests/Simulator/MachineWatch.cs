@@ -19,7 +19,7 @@ internal sealed class MachineWatch
     public MachineWatch(SimulatedMachine machine)
     {
         _machine = machine;
-        machine.Killing += Look;
+        machine.Ending += Look;
         machine.Disk.HasSynced += OnSynced;
     }
 
@@ -42,10 +42,10 @@ internal sealed class MachineWatch
     /// <summary>The last entry whose effect on a database can have been synced.</summary>
     public LogIndex SyncedUpTo(string database) => _syncedUpTo[database];
 
-    /// <summary>Reads the state of the node, if it runs.</summary>
+    /// <summary>Reads the state of the node, if it runs or is still stopping.</summary>
     public void Look()
     {
-        if (_machine.Node?.Replica is not { } replica)
+        if ((_machine.Node ?? _machine.StoppingNode)?.Replica is not { } replica)
         {
             return;
         }

@@ -23,8 +23,8 @@ internal sealed class SimulatedMachine : IDisposable
         Disk.Syncing += CountSync;
     }
 
-    /// <summary>Raised just before its process is killed.</summary>
-    public event Action? Killing;
+    /// <summary>Raised when its process changes no more files: just before it is killed, or when it has stopped.</summary>
+    public event Action? Ending;
 
     public int Id { get; }
 
@@ -42,6 +42,9 @@ internal sealed class SimulatedMachine : IDisposable
 
     /// <summary>The node of the current process; null if there is none, or it is still starting.</summary>
     public ClusterNode? Node => Process?.Node;
+
+    /// <summary>The node that is stopping in an orderly way, or null. It accepts no requests, but still stores log entries.</summary>
+    public ClusterNode? StoppingNode { get; private set; }
 
     /// <summary>Completes when the last process has ended, and its files can be used.</summary>
     public Task Ended { get; private set; } = Task.CompletedTask;
@@ -93,8 +96,11 @@ internal sealed class SimulatedMachine : IDisposable
         async Task EndAsync(SimulatedProcess process)
         {
             await _starting;
+            StoppingNode = process.Node;
             await (drains ? process.Node!.DrainAsync() : Task.CompletedTask);
             await process.EndAsync();
+            Ending?.Invoke();
+            StoppingNode = null;
             _cluster.Network.Disconnect(Id);
         }
     }
@@ -112,7 +118,7 @@ internal sealed class SimulatedMachine : IDisposable
         }
 
         _cluster.Timeline.Add($"node {Id}", losesPower ? "loses its power" : "is killed");
-        Killing?.Invoke();
+        Ending?.Invoke();
         (Process, process.IsKilled, _doom, Disk.Hangs, Clock.IsFrozen) = (null, true, null, false, false);
         _cluster.Network.Disconnect(Id, isSilent: losesPower);
         var copy = Folder.Path + ".killed";
