@@ -283,7 +283,7 @@ internal static class NodeServices
             target,
             new(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path),
             () => node.Topology.ClusterId,
-            () => node.Readiness.IsReady,
+            () => node.Readiness is { IsReady: true, HasBestFiles: true },
             token => node.Backups.PinAsync(name: null, isStrong: true, token),
             node.TransferFolder.Path,
             TimeProvider.System,

@@ -76,6 +76,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
         {
             if (
                 Find(database) is { Gap: null } old
+                && database.Problem is null
                 && old.Position == database.Position
                 && !IsSuspect(old)
                 && MayKeep(old.Object, old.Name)

@@ -36,6 +36,7 @@ internal sealed class BackupWriter
     /// <summary>Creates backups of all of a node's databases, except the query history, which is specific to its cluster.</summary>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority.</param>
     /// <param name="folder">An existing folder for the files. They are needed until the archive is written.</param>
+    /// <param name="gaps">See <see cref="DatabaseBackups.BackUpAsync"/>.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
     /// <returns>The archive to write, or the error.</returns>
     /// <exception cref="StorageFailedException">The disk failed or is full.</exception>
@@ -44,10 +45,11 @@ internal sealed class BackupWriter
         DatabaseBackups backups,
         bool isStrong,
         string folder,
+        List<string>? gaps,
         CancellationToken cancellationToken
     )
     {
-        var (made, failure) = await backups.BackUpAsync(name: null, isStrong, folder, cancellationToken);
+        var (made, failure) = await backups.BackUpAsync(name: null, isStrong, folder, cancellationToken, gaps);
         return failure is null ? (await OfAsync(made, folder, cancellationToken), null) : (null, failure);
     }
 

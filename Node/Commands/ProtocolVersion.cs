@@ -29,6 +29,15 @@ internal static class ProtocolVersion
     /// depended on when a node had last opened its file.
     /// </summary>
     public const int NoPendingRowsAfterCommit = Release06;
+
+    /// <summary>Gate: the hash of a write includes the results that are stored for its idempotency key.</summary>
+    public const int HashedResults = Release06;
+
+    /// <summary>Gate: nodes that overrule their leader leave out an interactive transaction whose effect has changed.</summary>
+    public const int ChangedTransactionsAreLeftOut = Release06;
+
+    /// <summary>Gate: a vote about an entry can say that its node has no result, or that the write may be non-deterministic.</summary>
+    public const int VoteKinds = Release06;
 }
 
 /// <summary>

@@ -350,10 +350,11 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// repeated, and open snapshots keep the old content. After an error, the database counts as damaged.
     /// </summary>
     /// <param name="closedFile">The new file, without a write-ahead log. It is moved.</param>
+    /// <param name="quarantine">The folder for the old file; null to delete it.</param>
     /// <exception cref="StorageFailedException">The new file cannot be opened.</exception>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
     /// <returns>A lease for its lane.</returns>
-    public DatabaseLease ReplaceAndLease(string name, string closedFile)
+    public DatabaseLease ReplaceAndLease(string name, string closedFile, string? quarantine = null)
     {
         FileReplacement.Commit(PathOf(name), closedFile);
         var old = BeginChange(name);
@@ -363,6 +364,11 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             old?.CloseForReplacement();
             using (_runtime.Enter(RenameLock))
             {
+                if (quarantine is not null)
+                {
+                    DatabaseFile.MoveTo(PathOf(name), quarantine);
+                }
+
                 FileReplacement.Complete(PathOf(name));
             }
 

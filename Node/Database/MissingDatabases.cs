@@ -169,6 +169,37 @@ internal sealed class MissingDatabases(
         }
     }
 
+    /// <summary>Whether a copy has all entries that a database's present file has, so that <see cref="Replace"/> may be used.</summary>
+    public bool MayReplace(string name, string closedFile)
+    {
+        try
+        {
+            return list.HasFile(name) && !Contains(name) && DatabaseFile.ReadPosition(closedFile).Index >= list.PositionOf(name);
+        }
+        catch (StorageFailedException)
+        {
+            // The next copy may be readable.
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Exchanges a database's file for a copy, without making the database missing in between: a crash leaves one of the two.
+    /// </summary>
+    /// <param name="name">The database.</param>
+    /// <param name="closedFile">The copy. It is moved.</param>
+    /// <param name="quarantine">The folder for the old file.</param>
+    /// <exception cref="StorageFailedException">The copy is damaged, or the storage failed.</exception>
+    public void Replace(string name, string closedFile, string quarantine)
+    {
+        snapshots.Lose(name);
+        drafts.Delete(name);
+        using var lease = databases.ReplaceAndLease(name, closedFile, quarantine);
+        noteTime(lease.Writer.AppliedTimeMs);
+        list.SetPosition(name, lease.AppliedIndex);
+        list.SetSynced(name, lease.AppliedIndex);
+    }
+
     /// <summary>Lets clients use a database that was installed or restored, or forgets a dropped one. Deletes its outdated file.</summary>
     /// <exception cref="IOException">A file cannot be deleted.</exception>
     public void Found(string name)

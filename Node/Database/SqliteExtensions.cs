@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text.RegularExpressions;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
@@ -9,22 +10,34 @@ namespace DistDb.Node.Database;
 /// SQLite extensions that all connections to a node's databases load. They can change the result of writes, so all nodes need the same
 /// files. Immutable.
 /// </summary>
-internal sealed class SqliteExtensions
+internal sealed partial class SqliteExtensions
 {
     private const int Deterministic = 0x800;
 
-    private readonly string[] _files = [];
+    private readonly IReadOnlyList<Action<Sqlite3, nint>> _loaders = [];
     private readonly HashSet<string> _modules = new(StringComparer.OrdinalIgnoreCase);
 
-    private SqliteExtensions() { }
+    // The names of all their functions and modules.
+    private readonly HashSet<string> _names = new(StringComparer.OrdinalIgnoreCase);
 
-    private SqliteExtensions(string[] files, IEnumerable<string> modules, IEnumerable<(string Name, int Arguments)> unstableFunctions)
+    /// <param name="fingerprint">See <see cref="Fingerprint"/>.</param>
+    /// <param name="loaders">Each adds one extension to a connection.</param>
+    /// <param name="modules">The names of their virtual table modules.</param>
+    /// <param name="functions">Their functions, with the number of arguments and SQLite's flags.</param>
+    internal SqliteExtensions(
+        string fingerprint,
+        IReadOnlyList<Action<Sqlite3, nint>> loaders,
+        IReadOnlyList<string> modules,
+        IReadOnlyList<(string Name, int Arguments, long Flags)> functions
+    )
     {
-        _files = files;
+        (Fingerprint, _loaders) = (fingerprint, loaders);
         _modules.UnionWith(modules);
-        UnstableFunctions = [.. unstableFunctions.Distinct()];
-        Fingerprint = string.Join(", ", files.Select(f => $"{Path.GetFileNameWithoutExtension(f)} {DigestOf(f)}"));
+        _names.UnionWith(modules.Concat(functions.Select(f => f.Name)));
+        UnstableFunctions = [.. functions.Where(f => (f.Flags & Deterministic) == 0).Select(f => (f.Name, f.Arguments)).Distinct()];
     }
+
+    private SqliteExtensions() { }
 
     /// <summary>No extensions.</summary>
     public static SqliteExtensions None { get; } = new();
@@ -66,9 +79,10 @@ internal sealed class SqliteExtensions
         }
 
         return new(
-            files,
-            ReadModules(connection).Except(modules),
-            ReadFunctions(connection).Except(functions).Where(f => (f.Flags & Deterministic) == 0).Select(f => (f.Name, f.Arguments))
+            string.Join(", ", files.Select(f => $"{Path.GetFileNameWithoutExtension(f)} {DigestOf(f)}")),
+            [.. files.Select(Action<Sqlite3, nint> (file) => (sqlite, database) => Load(sqlite, database, file))],
+            [.. ReadModules(connection).Except(modules)],
+            [.. ReadFunctions(connection).Except(functions)]
         );
     }
 
@@ -78,19 +92,30 @@ internal sealed class SqliteExtensions
     /// <summary>Whether the result of an extension's function may differ between nodes.</summary>
     internal bool IsUnstable(string function) => UnstableFunctions.Any(f => f.Name.Equals(function, StringComparison.OrdinalIgnoreCase));
 
+    /// <summary>Whether a name, or a word in a definition, is that of an extension's function or module.</summary>
+    internal bool IsNamedIn(string text) => Word().Matches(text).Any(word => _names.Contains(word.Value));
+
     /// <summary>Loads the extensions into a connection, which must allow it.</summary>
     /// <exception cref="StorageFailedException">An extension was removed or changed.</exception>
-    internal unsafe void AddTo(Sqlite3 sqlite, nint database)
+    internal void AddTo(Sqlite3 sqlite, nint database)
     {
-        foreach (var file in _files)
+        foreach (var load in _loaders)
         {
-            var code = ExtensionLoader.Load(sqlite, database, file);
-            if (code != Sqlite3.Ok)
-            {
-                throw new StorageFailedException($"SQLite can no longer load the extension {file}. Restore the file.", code);
-            }
+            load(sqlite, database);
         }
     }
+
+    private static void Load(Sqlite3 sqlite, nint database, string file)
+    {
+        var code = ExtensionLoader.Load(sqlite, database, file);
+        if (code != Sqlite3.Ok)
+        {
+            throw new StorageFailedException($"SQLite can no longer load the extension {file}. Restore the file.", code);
+        }
+    }
+
+    [GeneratedRegex(@"\w+")]
+    private static partial Regex Word();
 
     private static string DigestOf(string file) => Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file)).AsSpan(0, 8));
 

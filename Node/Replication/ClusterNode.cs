@@ -98,7 +98,18 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         Tokens = new(time, cluster, applied, _catchUp, Writes, raft, health, availability, logger);
         Verifications = new(Timeouts, databases, Position, health, raft, replica.Verifier, replica.Divergences, availability);
         var trial = new SqliteTrial(folder, databases, replica.Pinner, runtime);
-        _sqlite = new(options.SqliteLibraries, databases, trial, raft, Writes, health, replica.Directory, time, logger);
+        _sqlite = new(
+            options.SqliteLibraries,
+            databases,
+            trial,
+            raft,
+            Writes,
+            health,
+            replica.Holdings.MayBeAtPeer,
+            replica.Directory,
+            time,
+            logger
+        );
         databases.LibraryChanged += _sqlite.Changed;
         _protocol = new(raft, applied, Writes, replica.Directory, time, logger);
         _masterRole = new(Id, options.Maintenance, raft, applied, Writes, logger);
@@ -106,7 +117,23 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
         // Whole databases
         TransferFolder = new(folder, logger);
-        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, replica.Copies.IndexOf, runtime);
+        var sources = new SourceConfirmation(databases, replica.Directory, replica.Copies, replica.Verifier, availability);
+        Backups = new(
+            Timeouts,
+            databases,
+            replica.Pinner,
+            Barrier,
+            applied,
+            Authority,
+            availability,
+            health,
+            sources,
+            replica.Copies.IndexOf,
+            runtime
+        )
+        {
+            IsCatchingUp = () => Readiness!.IsCatchingUp,
+        };
         Loader = new(
             options.Writes.ResendInterval,
             databases,
@@ -120,7 +147,19 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             logger
         );
         Templates = new(TransferFolder, databases, applied, Barrier, Writes, Backups, Loader, availability, runtime);
-        Moves = new(options.RequestTimeout, databases, applied, Authority, replica.Pinner, Barrier, Writes, Transactions, Loader, runtime);
+        Moves = new(
+            options.RequestTimeout,
+            databases,
+            applied,
+            Authority,
+            replica.Pinner,
+            Barrier,
+            Writes,
+            Transactions,
+            Loader,
+            sources,
+            runtime
+        );
 
         // Status
         var progress = new ReplicaProgress(
@@ -142,6 +181,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             replica.RepairReporter,
             replica.Reports,
             replica.Preference,
+            replica.Holdings,
             progress,
             _trips,
             availability

@@ -65,6 +65,8 @@ internal sealed class ContentPinner(
             {
                 if (isReached)
                 {
+                    // First, because a stopped lane may continue at any moment.
+                    content.Unreached = name is null ? position.FindBehind(new(content.Index)) : [];
                     content.Complete(name is null || isOfCluster ? null : [name]);
                 }
                 else

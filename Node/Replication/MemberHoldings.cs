@@ -17,7 +17,8 @@ internal sealed class MemberHoldings(
     DatabaseSet databases,
     MemberDirectory directory,
     PeerReports reports,
-    CopyRecords copies
+    CopyRecords copies,
+    HealthMonitor health
 )
 {
     /// <summary>What this node has.</summary>
@@ -27,7 +28,7 @@ internal sealed class MemberHoldings(
             raft.CommitIndex,
             log.LastIndex,
             databases.IsOpen && HasLogOfVoter ? databases.Missing.All.Count : int.MaxValue,
-            copies.HasUnconfirmed
+            copies.HasUnconfirmed || health.Contested.Count > 0
         );
 
     private bool IsVoter => directory.Membership.IsVoter(directory.Self);
@@ -38,6 +39,10 @@ internal sealed class MemberHoldings(
     /// their files.
     /// </summary>
     private bool HasLogOfVoter => IsVoter || (!isReadReplica && log.BaseIndex <= FindDispensableByVoters(trustsCopies: true));
+
+    /// <summary>Whether this node has missed changes of a database that it can expect to get from a peer.</summary>
+    public bool AwaitsCopies =>
+        health.OutdatedCount > 0 && databases.Missing.All.Any(file => file.Value.IsOutdated && MayBeAtPeer(file.Key));
 
     /// <summary>The entry after which the slowest peer that is catching up needs the log; null if none does.</summary>
     public LogIndex? CatchUpFrom => directory.Peers.Min(reports.CatchesUpFrom);

@@ -114,7 +114,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Position,
                 Log.LastIndex,
                 Copies,
-                database => RepairReporter!.FindObstacle(database),
+                Health,
+                () => RepairReporter!.FindObstacle(),
                 Send,
                 runtime,
                 LogVerifyProblem
@@ -194,12 +195,27 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 transport.Send,
                 Health,
                 Repair.Dispute
+            )
+            {
+                IsCopying = name => Requests.Current == name,
+                Protocol = () => Applied.Rules.Protocol,
+            };
+            Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies, Health);
+            var verdicts = new VerdictHandler(
+                Directory,
+                Health,
+                Copies,
+                Verifier,
+                resolver,
+                Repair,
+                Holdings.MayBeAtPeer,
+                instruments,
+                time,
+                logger
             );
-            var verdicts = new VerdictHandler(Directory, Health, Copies, Verifier, resolver, Repair, instruments, time, logger);
             Verifier.Finished += verdicts.OnVerified;
             Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, Repair, time, logger);
             RepairReporter = new(Health, Requests, Divergences, logger);
-            Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies);
             var source = new SnapshotSource(
                 Databases,
                 Log,
@@ -217,7 +233,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
             var executor = new TransactionExecutor(Databases, Applied, Authority, Damage, Disks, options.Transactions);
-            DelegatedLocks = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Verifier, options.Transactions, runtime);
+            DelegatedLocks = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Repair, options.Transactions, runtime);
             var transactions = new LeaderTransactions(
                 Databases,
                 queue,
@@ -232,6 +248,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             {
                 OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
                 NextTimeMs = () => clock.Next(Databases.LastTimeMs),
+                Self = Id,
+                OnDifference = name => Repair.Contradict(name, Position.Dispatched),
             };
             Writes = new(Log, queue, Scheduler, transactions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
@@ -471,6 +489,13 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         _handover.Sweep();
         RepairReporter.Sweep();
         var leadership = Raft.Leadership;
+        if (isUpToDate)
+        {
+            Verifier.Examine([
+                .. Health.Contested.Where(file => file.Value is { DifferenceAt: not null, IsStopped: false }).Select(file => file.Key),
+            ]);
+        }
+
         Verifier.Sweep(isUpToDate && Repair.AllowsVerification(leadership.IsLeader) ? leadership.Leader : null);
     }
 

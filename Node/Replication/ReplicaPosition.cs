@@ -6,7 +6,8 @@ namespace DistDb.Node.Replication;
 
 /// <summary>
 /// How far this node has applied the log, in each lane and in all of them, and the requests that wait for more. Where a member takes a
-/// lane, null means all except the query history, which may lag. Thread safe; only the write scheduler changes it.
+/// lane, null means all except the query history, which may lag, and those that are stopped for a vote. Thread safe; only the write
+/// scheduler changes it.
 /// </summary>
 internal sealed class ReplicaPosition(NodeRuntime runtime)
 {
@@ -25,6 +26,8 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
     private readonly Dictionary<string, SortedSet<Waiter>> _waiting = [];
     private LogIndex _dispatched;
     private LogIndex _recorded;
+
+    private HashSet<string> _stopped = [];
 
     // Reads of all lanes wait for this entry.
     private LogIndex _floor;
@@ -86,6 +89,15 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
                 : lane != _historyName && _behind.TryGetValue(lane, out var behind)
                     ? LogIndex.Max(LogIndex.Max(behind.Acknowledged, _floor), Find(lane))
                 : LogIndex.Max(_dispatched, _floor);
+        }
+    }
+
+    /// <summary>The lanes that have not applied all their entries up to an index.</summary>
+    public HashSet<string> FindBehind(LogIndex index)
+    {
+        lock (_lock)
+        {
+            return [.. _behind.Keys.Where(lane => Find(lane) < index)];
         }
     }
 
@@ -159,6 +171,16 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
         }
     }
 
+    /// <summary>Sets the lanes that are stopped for a vote. One such database must not delay the backups and the archive of all.</summary>
+    public void SetStopped(HashSet<string> lanes)
+    {
+        lock (_lock)
+        {
+            _stopped = lanes;
+            Release(AllLanes);
+        }
+    }
+
     /// <summary>All entries up to this one are applied, or in the backlog of their lanes.</summary>
     public void Dispatch(LogIndex index)
     {
@@ -217,8 +239,13 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
 
     private LogIndex Find(string lane) =>
         lane == _historyName ? _recorded
-        : lane == AllLanes ? Applied
+        : lane == AllLanes ? LogIndex.Max(Applied, _stopped.Count == 0 ? default : FindAppliedUnlessStopped())
         : LogIndex.Max(Applied, _behind.TryGetValue(lane, out var behind) ? LogIndex.Min(behind.First.Previous, _dispatched) : _dispatched);
+
+    private LogIndex FindAppliedUnlessStopped() =>
+        _inOrder.FirstOrDefault(behind => !_stopped.Contains(behind.Lane)) is { Lane: not null, First: var first }
+            ? LogIndex.Min(first.Previous, _dispatched)
+            : _dispatched;
 
     private void Advance()
     {

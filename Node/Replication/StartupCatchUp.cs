@@ -46,8 +46,7 @@ internal sealed class StartupCatchUp(
         // The tokens must not wait for a long write.
         _hasTokens = _hasTokens || await ReachAsync(DatabaseName.Cluster);
 
-        // A lane that waits for the voters' decision must not keep the node from serving the other databases.
-        _hasCaughtUp = _hasTokens && (health.Contested.Values.Any(file => file.Divergence is not null) || await ReachAsync(lane: null));
+        _hasCaughtUp = _hasTokens && await ReachAsync(lane: null);
 
         async Task<bool> ReachAsync(string? lane) =>
             await barrier.CatchUpAsync(lane, timeouts.NewDeadline(), CancellationToken.None) is null;

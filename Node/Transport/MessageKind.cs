@@ -48,4 +48,5 @@ internal enum MessageKind : byte
     DelegatedCommit = 42,
     DelegatedRequest = 43,
     LockGrant = 44,
+    QualifiedVote = 45,
 }

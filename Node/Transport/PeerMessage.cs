@@ -104,7 +104,8 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
 /// <param name="MissingCount">
 /// The number of databases of which it has no file; <see cref="int.MaxValue"/> if it has no files, or a log that no voter may have.
 /// </param>
-/// <param name="HasUnconfirmed">Whether one of its files is a copy that may have the faults of another node's.</param>
+/// <param name="HasUnconfirmed">Whether one of its files may need another voter as a judge: an unconfirmed copy, or a contested
+/// file.</param>
 internal readonly record struct Holdings(LogIndex Committed, LogIndex Last, int MissingCount, bool HasUnconfirmed = false);
 
 /// <summary>A node's <see cref="DiskRoom"/> after it had applied an entry.</summary>
@@ -186,6 +187,28 @@ internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion,
 {
     /// <summary>Whether a majority, an operator or a tie has already decided for that effect.</summary>
     public bool IsDecided { get; init; }
+
+    /// <summary>What the sender knows about the entry.</summary>
+    public VoteKind Kind { get; init; }
+
+    /// <inheritdoc/>
+    public override int Protocol => Kind == VoteKind.Result ? ProtocolVersion.Oldest : ProtocolVersion.VoteKinds;
+}
+
+/// <summary>What a node knows about the effect of a log entry. The last two kinds are abstentions, which have no effect.</summary>
+internal enum VoteKind : byte
+{
+    /// <summary>It has executed the entry on its own file, or knows the decision about it.</summary>
+    Result = 0,
+
+    /// <summary>Its result differs from the recorded one, which a non-deterministic write or a bug explains without any damage.</summary>
+    InconclusiveResult = 1,
+
+    /// <summary>Its file includes the entry, but it has no result, usually because the entry came with a copy of the file.</summary>
+    Copied = 2,
+
+    /// <summary>It has no file in which it could execute the entry.</summary>
+    NoFile = 3,
 }
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>

@@ -58,6 +58,7 @@ namespace DistDb.Node.Transport;
 /// 43 DelegatedRequest       as 28 with more flags (16 requests the lock, 32 work), then [work]
 ///    work                   count count x (statement digest) spent-ms master (-1 for none)
 /// 44 LockGrant              as 29, then position time-ms seed:8 bytes
+/// 45 QualifiedVote          as 34, then kind:byte
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -202,13 +203,14 @@ internal static class PeerMessageCodec
                 writer.WriteBytes(m.Result.Span);
                 break;
             case ReplayVote m:
-                writer.WriteByte((byte)MessageKind.ReplayVote);
+                writer.WriteByte((byte)(m.Kind == VoteKind.Result ? MessageKind.ReplayVote : MessageKind.QualifiedVote));
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteFixed64(m.Effect);
                 writer.WriteBool(m.IsQuestion);
                 writer.WriteText(m.Database);
                 writer.WriteFixed64(m.Origin);
                 writer.WriteBool(m.IsDecided);
+                writer.WriteRaw(m.Kind == VoteKind.Result ? [] : [(byte)m.Kind]);
                 break;
             case MembershipRequest m:
                 writer.WriteByte((byte)MessageKind.MembershipRequest);
@@ -656,7 +658,7 @@ internal static class PeerMessageCodec
                 };
             case MessageKind.DetailReply:
                 return new DetailReply(reader.ReadSigned(), reader.ReadBytes());
-            case MessageKind.ReplayVote:
+            case MessageKind.ReplayVote or MessageKind.QualifiedVote:
                 return new ReplayVote(
                     ReadIndex(ref reader),
                     reader.ReadFixed64(),
@@ -666,6 +668,7 @@ internal static class PeerMessageCodec
                 )
                 {
                     IsDecided = reader.ReadBool(),
+                    Kind = kind == MessageKind.ReplayVote ? VoteKind.Result : (VoteKind)reader.ReadByte(),
                 };
             case MessageKind.ComparisonEnd:
                 return new ComparisonEnd(ReadIndex(ref reader));

@@ -8,6 +8,10 @@ namespace DistDb.Tools.Backup;
 /// <param name="Index">Log index of the backup: it contains exactly the entries up to this one.</param>
 internal sealed record BackupResult(string File, long Bytes, long Index)
 {
+    /// <summary>The databases that an archive of all lacks, as text; null if it is complete.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Gaps { get; init; }
+
     /// <summary>Describes the backup in one line.</summary>
     public string Describe() =>
         string.Create(CultureInfo.InvariantCulture, $"Saved {File} ({ByteSize.Describe(Bytes)}, verified), as of log entry {Index}.");

@@ -70,7 +70,7 @@ internal static class BackupTool
                     await using var output = Console.OpenStandardOutput();
 
                     // Output already written to stdout cannot be taken back, so do not fail over to another node.
-                    await cluster.Client.GetBackupAsync(
+                    var gaps = await cluster.Client.GetBackupAsync(
                         cluster.Current,
                         name,
                         parsed.GetValue(consistency)!,
@@ -82,11 +82,11 @@ internal static class BackupTool
                                 stream => Download.CopyAsync(response, body, stream, (_, _) => onProgress(), limit),
                                 limit
                             );
-                            return true;
+                            return Download.GapsOf(response);
                         },
                         cancellation
                     );
-                    return ExitCode.Success;
+                    return gaps is null ? ExitCode.Success : throw Incomplete(gaps);
                 }
 
                 var download = new Download(parsed.GetValue(to)!, parsed.GetValue(force), isArchive: name is null, keys);
@@ -101,7 +101,7 @@ internal static class BackupTool
                 await parsed.InvocationConfiguration.Output.WriteLineAsync(
                     settings.Json ? JsonSerializer.Serialize(done, BackupJsonContext.Default.BackupResult) : done.Describe()
                 );
-                return ExitCode.Success;
+                return done.Gaps is null ? ExitCode.Success : throw Incomplete(done.Gaps);
             }
         );
         return command;
@@ -156,6 +156,13 @@ internal static class BackupTool
             );
         }
     }
+
+    private static ToolException Incomplete(string gaps) =>
+        new(
+            $"The backup lacks {gaps}, of which the node has no good copy. It contains all other databases. Keep your older backups, and "
+                + "try another node (--url) or run 'distdb doctor'.",
+            ExitCode.Failure
+        );
 
     /// <summary>An operator who has given the nodes a key may assume that it encrypts every backup, but downloads are plain.</summary>
     private static async Task WarnIfPlainAsync(

@@ -87,8 +87,15 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
             }
         }
 
-        return new(path, bytes, long.Parse(response.Headers.GetValues(AnswerHeaders.Index).Single(), CultureInfo.InvariantCulture));
+        return new(path, bytes, long.Parse(response.Headers.GetValues(AnswerHeaders.Index).Single(), CultureInfo.InvariantCulture))
+        {
+            Gaps = GapsOf(response),
+        };
     }
+
+    /// <inheritdoc cref="BackupResult.Gaps"/>
+    public static string? GapsOf(HttpResponseMessage response) =>
+        response.Headers.TryGetValues(AnswerHeaders.Gaps, out var gaps) ? string.Join(", ", gaps) : null;
 
     /// <summary>Copies a backup and verifies its digest, if the node sent one.</summary>
     /// <exception cref="ToolException">The output cannot be written.</exception>

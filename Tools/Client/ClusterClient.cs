@@ -187,7 +187,10 @@ internal sealed class ClusterClient : IDisposable
             node,
             new(
                 HttpMethod.Get,
-                new Uri(node, $"/backup{(database is null ? "" : "/" + Uri.EscapeDataString(database))}?consistency={consistency}")
+                new Uri(
+                    node,
+                    $"/backup{(database is null ? "?partial=true&" : $"/{Uri.EscapeDataString(database)}?")}consistency={consistency}"
+                )
             ),
             (response, stream, timeoutSource) => take(response, stream, () => timeoutSource.CancelAfter(_timeout), timeoutSource.Token),
             cancellation

@@ -33,32 +33,23 @@ public sealed class DivergenceTests
         (await RowsAsync(cluster, bad, "SELECT k FROM w WHERE token = 'x1'")).Should().Equal("101");
     }
 
-    /// <summary>FTS5's diagnostic query stands for any result that depends on the connection: it counts the pages that were read.</summary>
+    /// <summary>
+    /// The first execution on each follower has a result of its own, as if it depended on what the connection has cached.
+    /// </summary>
     [ScenarioTheory]
-    [InlineData(true)]
     [InlineData(false)]
-    public async Task Followers_commit_the_result_of_a_new_connection(bool isLeaderNew)
+    [InlineData(true)]
+    public async Task Followers_vote_for_the_result_of_a_second_execution(bool isLeaderWrong)
     {
-        const string Count = "SELECT f FROM f('*reads')";
-        const string Search = "INSERT INTO o SELECT a FROM f('milk') WHERE a = ''";
-        await using var cluster = await StartWithRowsAsync();
-        foreach (
-            var sql in (string[])["CREATE TABLE o(x)", "CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f VALUES ('milk')", Search]
-        )
-        {
-            (await WriteAsync(cluster, 0, sql)).Should().BeOfType<WriteResult.Done>();
-        }
+        await using var cluster = await ScenarioCluster.StartAsync(hasExtension: true);
+        var value = $"1 + (calls() = 1) * 10 * machine() + ({isLeaderWrong} AND machine() = 0)";
 
-        var expected = await RowsAsync(cluster, 0, Count);
-        var failing = isLeaderNew ? "CREATE TABLE o(x)" : "INSERT INTO o SELECT json(a) FROM f('milk')";
-        (await WriteAsync(cluster, 0, failing)).Should().BeOfType<WriteResult.NotDone>();
+        (await WriteAsync(cluster, 1, $"INSERT INTO w VALUES ('x', {value})")).Should().BeOfType<WriteResult.Done>();
 
-        (await WriteAsync(cluster, 1, $"INSERT INTO o {Count}")).Should().BeOfType<WriteResult.Done>();
-
-        await (isLeaderNew ? cluster.SettleAsync() : WaitUntilHealedAsync(cluster, 0));
-        (await RowsAsync(cluster, 1, "SELECT x FROM o")).Should().Equal(expected);
+        await (isLeaderWrong ? WaitUntilHealedAsync(cluster, 0) : cluster.SettleAsync());
+        (await RowsAsync(cluster, 1, "SELECT k FROM w")).Should().Equal("1");
         (await VerifyAsync(cluster, 2)).Outcome.Should().Be(VerificationOutcome.Equal);
-        Untouched(cluster, isLeaderNew ? [0, 1, 2] : [1, 2]);
+        Untouched(cluster, isLeaderWrong ? [1, 2] : [0, 1, 2]);
     }
 
     [Scenario]
@@ -112,12 +103,9 @@ public sealed class DivergenceTests
         using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
         {
             await WriteOtherAsync("UPDATE t SET a = 2");
-            await cluster.UntilAsync(() => cluster[1].Monitor.View.Repair?.QuarantineFolder is not null, "node 1 needs a copy");
+            await cluster.UntilAsync(() => cluster[1].Replica.Health.Of("other").IsSuperseded, "node 1 needs a copy");
             (await WriteAsync(cluster, 0, Bump)).Should().BeOfType<WriteResult.Done>();
-            await cluster.UntilAsync(
-                () => cluster[bad].Monitor.View.Repair?.QuarantineFolder is not null,
-                "node 1 has cast the deciding vote"
-            );
+            await cluster.UntilAsync(() => cluster[bad].Replica.Health.Of("main").IsSuperseded, "node 1 has cast the deciding vote");
         }
 
         await WaitUntilHealedAsync(cluster, bad);
@@ -224,7 +212,7 @@ public sealed class DivergenceTests
         repair
             .Step.Should()
             .Contain("2 of 3 voters")
-            .And.Contain("Nothing was changed")
+            .And.Contain("No file was replaced")
             .And.Contain("node 1 has not reported")
             .And.Contain("--keep NODE --database main");
         repair.QuarantineFolder.Should().BeNull();

@@ -164,9 +164,13 @@ public sealed class InternalErrorTests
         await Task.Delay(TimeSpan.FromSeconds(6), cluster.Time);
         cluster.Machines[0].Clock.Reading = null;
 
-        CodeOf(await TryRestoreAsync(cluster, "c", "a")).Should().Be(FailureCode.Repairing);
+        // Of two voters, the master has already copied the other one's file, because its bug explains the difference.
+        if (size == 3)
+        {
+            CodeOf(await TryRestoreAsync(cluster, "c", "a")).Should().Be(FailureCode.Repairing);
+            await cluster.StartAsync(2);
+        }
 
-        await (size == 3 ? (Task)cluster.StartAsync(2) : cluster[1].Verifications.KeepAsync("a", Caller.Node, default));
         await RequireHealedAsync(cluster, "a", 1);
         await RestoreAsync(cluster, "c", "a");
         await write();

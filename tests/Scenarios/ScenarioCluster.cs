@@ -21,10 +21,10 @@ namespace DistDb.Tests.Scenarios;
 internal sealed class ScenarioCluster : SimulatedCluster
 {
     private readonly Func<int, ReplicationOptions> _options;
-    private readonly DatabaseOptions _databases;
+    private readonly Func<int, DatabaseOptions> _databases;
     private readonly List<(string Token, Task<WriteResult> Result)> _writes = [];
 
-    private ScenarioCluster(int size, Func<int, ReplicationOptions> options, DatabaseOptions databases)
+    private ScenarioCluster(int size, Func<int, ReplicationOptions> options, Func<int, DatabaseOptions> databases)
     {
         (_options, _databases) = (options, databases);
         while (Size < size)
@@ -58,10 +58,11 @@ internal sealed class ScenarioCluster : SimulatedCluster
     public static async Task<ScenarioCluster> StartAsync(
         Func<int, ReplicationOptions>? options = null,
         int size = 3,
-        DatabaseOptions? databases = null
+        DatabaseOptions? databases = null,
+        bool hasExtension = false
     )
     {
-        var cluster = await FormAsync(options, size, databases);
+        var cluster = await FormAsync(options, size, databases, hasExtension);
         (await cluster[0].WriteAsync("main", [Sql("CREATE TABLE w(token TEXT NOT NULL, k INTEGER UNIQUE)")], false, null, default))
             .Should()
             .BeOfType<WriteResult.Done>();
@@ -69,14 +70,18 @@ internal sealed class ScenarioCluster : SimulatedCluster
         return cluster;
     }
 
-    /// <summary>Starts an empty cluster with node 0 as leader.</summary>
+    /// <summary>Starts an empty cluster with node 0 as leader, and with the <see cref="NodeDependentExtension"/> if requested.</summary>
     public static async Task<ScenarioCluster> FormAsync(
         Func<int, ReplicationOptions>? options,
         int size = 3,
-        DatabaseOptions? databases = null
+        DatabaseOptions? databases = null,
+        bool hasExtension = false
     )
     {
-        var cluster = new ScenarioCluster(size, options ?? (_ => Options), databases ?? new());
+        var shared = databases ?? new();
+        var cluster = new ScenarioCluster(size, options ?? (_ => Options), node =>
+            hasExtension ? shared with { Extensions = NodeDependentExtension.Create(node) } : shared
+        );
         for (var node = 0; node < size; node++)
         {
             await cluster.StartAsync(node);
@@ -102,12 +107,12 @@ internal sealed class ScenarioCluster : SimulatedCluster
     public Task StartAsync(int node, params IEnumerable<(int Node, string Address)> given)
     {
         var settings = SettingsFor(Size) with { GivenAddresses = given.ToDictionary(g => new NodeId(g.Node), g => new Uri(g.Address)) };
-        return Machines[node].StartAsync(settings, OptionsOf(node), _databases);
+        return Machines[node].StartAsync(settings, OptionsOf(node), _databases(node));
     }
 
     /// <summary>Starts node 0 as with <c>master 0</c>, however many nodes have joined since.</summary>
     public Task StartFounderAsync(bool hasNewSecret = false) =>
-        Machines[0].StartAsync(SettingsFor(1) with { HasNewSecret = hasNewSecret }, _options(0) with { Raft = new() }, _databases);
+        Machines[0].StartAsync(SettingsFor(1) with { HasNewSecret = hasNewSecret }, _options(0) with { Raft = new() }, _databases(0));
 
     /// <summary>Starts a stopped node as with <c>--join</c>, or a new one if this is the next id.</summary>
     public Task JoinAsync(int node, bool isReadReplica = false)
@@ -117,7 +122,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
             IsJoining = true,
             IsReadReplica = isReadReplica,
         };
-        return (node < Size ? Machines[node] : AddMachine()).StartAsync(settings, OptionsOf(node), _databases);
+        return (node < Size ? Machines[node] : AddMachine()).StartAsync(settings, OptionsOf(node), _databases(node));
     }
 
     /// <summary>Kills a node's process.</summary>

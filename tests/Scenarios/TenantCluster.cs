@@ -21,9 +21,9 @@ internal static class TenantCluster
         };
 
     /// <summary>Starts nodes with three databases, each with one row in <c>t(n)</c>. Node 0 leads.</summary>
-    public static async Task<ScenarioCluster> StartAsync(ReplicationOptions? options = null, int size = 3)
+    public static async Task<ScenarioCluster> StartAsync(ReplicationOptions? options = null, int size = 3, bool hasExtension = false)
     {
-        var cluster = await ScenarioCluster.StartAsync(_ => options ?? Options, size);
+        var cluster = await ScenarioCluster.StartAsync(_ => options ?? Options, size, hasExtension: hasExtension);
         await cluster.ElectAsync(0);
         foreach (var name in Names)
         {

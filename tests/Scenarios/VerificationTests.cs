@@ -242,7 +242,7 @@ public sealed class VerificationTests
         );
         var found = await VerifyAsync(cluster, 0);
         found.HealthOf(new(2)).Should().Be(ComparisonVerdict.Damaged);
-        await cluster.UntilAsync(() => !cluster[2].Readiness.IsReady, "node 2 has the result");
+        await cluster.UntilAsync(() => !cluster[2].Replica.Health.IsTrusted("tenant0"), "node 2 has the result");
 
         await cluster.CrashAsync(1);
         await cluster.StartAsync(1);
@@ -251,7 +251,7 @@ public sealed class VerificationTests
             "a quick check"
         );
 
-        cluster[2].Readiness.IsReady.Should().BeFalse();
+        cluster[2].Replica.Health.IsTrusted("tenant0").Should().BeFalse();
         await VerifyAsync(cluster, 0, repairs: true);
         await WaitUntilHealedAsync(cluster, 2);
     }
@@ -296,8 +296,8 @@ public sealed class VerificationTests
             .Differences.Select(d => (d.Database, d.Table))
             .Should()
             .BeEquivalentTo([("tenant39", "sqlite_schema"), ("tenant39", "t"), ("tenant7", "t")]);
-        await cluster.UntilAsync(() => !cluster[1].Readiness.IsReady, "the node that differs is not ready");
-        cluster[1].Readiness.ProblemWith(ReadinessAspect.Content).Should().Contain("differs from the majority");
+        await cluster.UntilAsync(() => !cluster[1].Replica.Health.IsTrusted("tenant7"), "node 1 has the result");
+        cluster[1].Readiness.IsReady.Should().BeTrue("its other databases are sound");
 
         await VerifyAsync(cluster, 0, repairs: true);
         await Wait.UntilAsync("both are repaired", async () => (await VerifyAsync(cluster, 0)).Outcome == VerificationOutcome.Equal);
@@ -399,7 +399,8 @@ public sealed class VerificationTests
         for (var node = 0; node < 3; node++)
         {
             cluster.QuarantineFiles(node).Should().BeEmpty();
-            await cluster.UntilAsync(() => cluster[node].Readiness.IsReady, $"node {node} serves");
+            await cluster.UntilAsync(() => !cluster[node].Replica.Health.IsTrusted("main"), $"node {node} accepts no writes");
+            (await cluster.TokensAsync(node)).Should().HaveCount(5);
         }
     }
 

@@ -108,15 +108,23 @@ internal sealed class BackupEndpoints(
 
     private Task<IResult> GetAllAsync(HttpContext context) => TransferAsync(context, async folder =>
         {
+            // A script that does not look at the header must not take an incomplete archive for a complete one.
+            List<string>? gaps = QueryFlag.Read(context.Request, "partial") == true ? [] : null;
             var (archive, failure) = await BackupWriter.CollectAsync(
                 backupMaker,
                 IsStrong(context.Request),
                 folder,
+                gaps,
                 context.RequestAborted
             );
             if (archive is null)
             {
                 return Problem.ToResult(failure!);
+            }
+
+            if (gaps is [_, ..])
+            {
+                context.Response.Headers[AnswerHeaders.Gaps] = NameList.Abbreviate(gaps);
             }
 
             Describe(context.Response, TarType, BackupName.Of(archive.Databases[0]).ToString(), archive.Index);

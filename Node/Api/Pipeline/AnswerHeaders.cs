@@ -15,6 +15,9 @@ internal static class AnswerHeaders
     /// <summary>The id of the leader, as far as the responding node knows.</summary>
     public const string Leader = "X-DistDb-Leader";
 
+    /// <summary>The databases that a backup of all lacks, as text for people.</summary>
+    public const string Gaps = "X-DistDb-Gaps";
+
     /// <summary>SHA-256 of a file in the format of RFC 9530: <c>sha-256=:base64:</c>.</summary>
     public const string Digest = "Repr-Digest";
 

@@ -88,6 +88,7 @@ internal static class ClusterDiagnosis
                         + "distdb verify --keep; or restore or drop a database that no node has."
                     : "Run distdb verify --repair. Without a majority, choose a node's data with distdb verify --keep."
             ),
+            .. Divergences(nodes),
         ];
 
         // Tokens for some databases do not see the machines and backups, so nothing is known about them.
@@ -439,6 +440,25 @@ internal static class ClusterDiagnosis
                 _ => $" The same applies to nodes {string.Join(", ", ids.Skip(1))}.",
             };
     }
+
+    /// <summary>A warning about the last divergent write of the past day, also if the nodes have settled it; otherwise nothing.</summary>
+    private static IEnumerable<Diagnosis> Divergences(NodeStatus[] nodes) =>
+        nodes
+            .Where(n => n is { LastDivergence: { } last, Machine: { } machine } && machine.Time - last.At < TimeSpan.FromDays(1))
+            .OrderByDescending(n => n.LastDivergence!.At)
+            .Take(1)
+            .Select(n => new Diagnosis(
+                "divergent writes",
+                Ok: false,
+                $"A write to \"{n.LastDivergence!.Database}\" had another effect on node {n.Id} than on its leader. {n.LastDivergence.Reason}",
+                n.LastDivergence.MayBeNonDeterministic
+                    ? "This write is probably not deterministic, and makes the nodes copy the database each time. Change the statement, or "
+                        + "revoke its token. Then make a new backup, because the archive cannot repeat the write."
+                    : "One of the two files was probably damaged. Check the disk and memory of the node that has a new file in quarantine."
+            )
+            {
+                IsWarning = true,
+            });
 
     private static string? DescribeData(NodeStatus node) =>
         node switch

@@ -81,6 +81,9 @@ internal sealed record NodeStatus
     /// <summary>Set while the node cannot use some or all of its databases; otherwise null.</summary>
     public RepairStatus? Repair { get; init; }
 
+    /// <summary>The last write since its start that had another effect here than on its leader; null for limited tokens.</summary>
+    public DivergenceStatus? LastDivergence { get; init; }
+
     /// <summary>The cluster's id; null until the first leader has assigned it.</summary>
     public required Guid? ClusterId { get; init; }
 
@@ -112,6 +115,7 @@ internal sealed record NodeStatus
                 Archive = null,
                 Outbox = null,
                 Verifying = null,
+                LastDivergence = null,
                 Peers = [.. Peers.Select(p => p.Problem is null ? p : p with { Problem = "not connected" })],
                 Verification = Verification is not { } v
                     ? null
@@ -134,6 +138,12 @@ internal sealed record NodeStatus
                         : null,
             };
 }
+
+/// <summary>A write that had another effect on a node than on its leader.</summary>
+/// <param name="At">When the node noticed it, in UTC.</param>
+/// <param name="Reason">The difference, with the entry, the statements and the name of the token.</param>
+/// <param name="MayBeNonDeterministic">Whether it uses an extension or had changing results, so that no file needs to be damaged.</param>
+internal sealed record DivergenceStatus(string Database, DateTimeOffset At, string Reason, bool MayBeNonDeterministic);
 
 /// <summary>A peer's state as this node sees it.</summary>
 /// <param name="Role"><c>master</c> or <c>node</c>.</param>

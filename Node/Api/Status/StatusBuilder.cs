@@ -71,6 +71,7 @@ internal sealed class StatusBuilder(
                 : null,
             Outbox = view.Outbox is { Bytes: > 0 } o ? new(o.WaitingCount, o.ConflictCount, o.Bytes, view.OutboxBytesMax) : null,
             Repair = view.Repair,
+            LastDivergence = view.LastDivergence is { } d ? new(d.Database, d.Since, d.Reason, d.MayBeNonDeterministic) : null,
             ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
             Peers = [.. topology.Peers.Select(peer => Peer(peer, view.CommitIndex))],
             Databases = listsDatabases ? [.. local.Names.Select(d => new DatabaseStatus(d, local.BytesOf(d)))] : null,

@@ -61,6 +61,9 @@ internal sealed class PinnedDatabases(
     /// <summary>The last entry that has changed each of the databases. Valid after <see cref="Complete"/>.</summary>
     public IReadOnlyDictionary<string, long> Positions => _positions;
 
+    /// <summary>The databases that were stopped before <see cref="Index"/>. Their content and positions must not be used.</summary>
+    public HashSet<string> Unreached { get; set; } = [];
+
     /// <summary>Whether its owner only waits for a peer, which may be dead. A write-ahead log that grows too large then ends it.</summary>
     public bool IsIdle { get; set; }
 

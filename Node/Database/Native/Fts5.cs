@@ -1,10 +1,19 @@
+using System.Collections.Concurrent;
 using System.Runtime.InteropServices;
+using DistDb.Data.Core;
 
 namespace DistDb.Node.Database.Native;
 
 /// <summary>The state of FTS5 in one connection. Valid while the connection has that module.</summary>
 internal sealed unsafe class Fts5
 {
+    // Positions in struct sqlite3_module, which has 25 members. A watched copy of it ends with the original xFilter and the library.
+    private const int FilterAt = 8;
+    private const int ModuleLength = 25;
+
+    // The watched copy of each library's module. They are never released.
+    private static readonly ConcurrentDictionary<nint, nint> _watchedModules = [];
+
     private readonly Api* _api;
     private readonly long* _lastCursorId;
 
@@ -19,6 +28,10 @@ internal sealed unsafe class Fts5
             throw new InvalidOperationException($"FTS5 of SQLite {connection.Library} has an unknown layout.");
         }
     }
+
+    /// <summary>Whether a watched table was asked for <c>'*reads'</c> on this thread. The caller resets it.</summary>
+    [field: ThreadStatic]
+    public static bool HasShownReadCount { get; set; }
 
     /// <summary>Finds it in a connection that has not used a full-text table yet; null if its library lacks FTS5.</summary>
     /// <exception cref="StorageFailedException">SQLite has no memory.</exception>
@@ -50,6 +63,61 @@ internal sealed unsafe class Fts5
     /// that column, because <c>MATCH</c> and <c>bm25()</c> read it too.
     /// </summary>
     public void RestartCursorIds() => *_lastCursorId = 0;
+
+    /// <summary>
+    /// Has a table set <see cref="HasShownReadCount"/> until it is closed. The query <c>'*reads'</c> returns how many
+    /// pages this connection has read from the index. Its text can be computed, so only the table's method xFilter can recognize it.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public void Watch(Connection connection, string table)
+    {
+        // This other diagnostic query opens a cursor without reading anything. If it fails, the client's statement will too.
+        var sql = $"SELECT 1 FROM main.{SqlName.Quote(table)}('*id')";
+        if (connection.FindQueryError(sql) is not null)
+        {
+            return;
+        }
+
+        using var query = connection.CreateInternal(sql);
+        _ = query.Step();
+
+        // In struct Fts5Global, three lists follow the counter, and then the newest cursor. It begins with its table, and that with its
+        // module.
+        var module = *(nint**)((nint*)(_lastCursorId + 1))[3];
+        if (((nint*)*module)[FilterAt] != (nint)(delegate* unmanaged<nint***, int, byte*, int, nint*, int>)&Filter)
+        {
+            *module = _watchedModules.GetOrAdd(*module, CreateWatchedModule, connection.Library.Context);
+        }
+    }
+
+    private static nint CreateWatchedModule(nint original, nint library)
+    {
+        var copy = (nint*)NativeMemory.Alloc(ModuleLength + 2, (nuint)sizeof(nint));
+        new Span<nint>((nint*)original, ModuleLength).CopyTo(new(copy, ModuleLength));
+        (copy[ModuleLength], copy[FilterAt]) = (copy[FilterAt], (nint)(delegate* unmanaged<nint***, int, byte*, int, nint*, int>)&Filter);
+        copy[ModuleLength + 1] = library;
+        return (nint)copy;
+    }
+
+    /// <param name="plan">Has a character for each argument, which is <c>M</c> for a query, and may be followed by digits.</param>
+    [UnmanagedCallersOnly]
+    private static int Filter(nint*** cursor, int flags, byte* plan, int count, nint* arguments)
+    {
+        var (sqlite, position) = (((SqliteLibrary)GCHandle.FromIntPtr((**cursor)[ModuleLength + 1]).Target!).Api, 0);
+        foreach (var kind in MemoryMarshal.CreateReadOnlySpanFromNullTerminated(plan))
+        {
+            if (kind == 'M' && position < count)
+            {
+                var text = MemoryMarshal.CreateReadOnlySpanFromNullTerminated(sqlite.sqlite3_value_text(arguments[position]));
+                HasShownReadCount |= text is [(byte)'*', .. var name] && name.TrimStart((byte)' ') is [(byte)'r' or (byte)'R', ..];
+            }
+
+            position += char.IsAsciiDigit((char)kind) ? 0 : 1;
+        }
+
+        var original = (delegate* unmanaged<nint***, int, byte*, int, nint*, int>)(**cursor)[ModuleLength];
+        return original(cursor, flags, plan, count, arguments);
+    }
 
     /// <summary>The beginning of struct fts5_api. Version 3 has two more functions.</summary>
     [StructLayout(LayoutKind.Sequential)]

@@ -18,6 +18,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
     private readonly List<string> _writtenTables = [];
 
+    private readonly HashSet<string> _usedNames = [];
+    private readonly HashSet<string> _searchedTables = [];
     private bool _preparing;
     private bool _schema;
     private bool _temporary;
@@ -68,6 +70,14 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>The tables whose rows the last compiled statement may change, also through triggers and foreign keys.</summary>
     public IReadOnlyList<string> WrittenTables => _writtenTables;
 
+    /// <summary>On a writer with extensions: the functions and tables that the last compiled statement uses, also indirectly.</summary>
+    public IReadOnlyCollection<string> UsedNames => _usedNames;
+
+    /// <summary>
+    /// On a writer: the tables of which that statement reads a column with the table's own name, as full-text searches do.
+    /// </summary>
+    public IReadOnlyCollection<string> SearchedTables => _searchedTables;
+
     /// <summary>Must be called before a statement is compiled.</summary>
     /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
     public void BeginPrepare(bool maySetPragma)
@@ -78,6 +88,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         _schemaSummary = _rowSummary = null;
         _pragma = null;
         _writtenTables.Clear();
+        _usedNames.Clear();
+        _searchedTables.Clear();
         Refusal = null;
     }
 
@@ -165,6 +177,11 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         _asked = true;
+        if (_preparing && forWrites)
+        {
+            NoteUse(action, first, second);
+        }
+
         if (_preparing && ChangedTableOf(action, first, second) is var changed && IsUndeclaredShadow(changed))
         {
             // The extension itself compiles its statements during execution.
@@ -417,6 +434,19 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         return !IsInternal(argument) && !StartsWith(argument, "sqlite_autoindex__distdb_"u8) ? Allow
             : _preparing ? RefuseInternal()
             : Ignore;
+    }
+
+    private void NoteUse(AuthorizerAction action, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
+    {
+        if (action == AuthorizerAction.Read && first.SequenceEqual(second))
+        {
+            _searchedTables.Add(Text(first));
+        }
+
+        if (extensions != SqliteExtensions.None)
+        {
+            _usedNames.Add(Text(action == AuthorizerAction.Function ? second : first));
+        }
     }
 
     private void NoteSchema(AuthorizerAction action, ReadOnlySpan<byte> name, ReadOnlySpan<byte> schema)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
@@ -11,9 +12,12 @@ namespace DistDb.Node.Database.Statements;
 /// <para>Names leave SQLite in three places, which call this class: the result of <see cref="StatementRunner.Run"/>, a
 /// <see cref="StatementDescription"/>, and the definition of a new table.</para>
 /// </summary>
-internal static class RandomColumnNames
+internal static partial class RandomColumnNames
 {
     private const int RegularNumberMax = 4;
+
+    private const string ListViews =
+        "SELECT name FROM main.sqlite_master WHERE type = 'view' UNION SELECT name FROM sqlite_temp_master WHERE type = 'view'";
 
     private const string ListOtherDefinitions = """
         SELECT sql FROM (SELECT name, sql FROM main.sqlite_master UNION ALL SELECT name, sql FROM sqlite_temp_master)
@@ -92,6 +96,44 @@ internal static class RandomColumnNames
         }
     }
 
+    /// <summary>
+    /// The random name of a view's column that a statement mentions, or one of its parameters refers to; otherwise null. A read can show
+    /// such a name to a client, and only this connection knows it.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public static string? FindUsed(Connection connection, Statement statement)
+    {
+        var text =
+            statement.References.Count == 0
+                ? statement.Sql
+                : statement.Sql + string.Concat(statement.References.Select(reference => $" \"{reference.ColumnName}\""));
+        if (!QuotedNumber().IsMatch(text))
+        {
+            return null;
+        }
+
+        foreach (var view in connection.ReadTexts(ListViews))
+        {
+            if (connection.FindCompileError($"SELECT * FROM {SqlName.Quote(view)}") is null)
+            {
+                var columns = connection.ReadTexts("SELECT name FROM temp.pragma_table_xinfo(?1)", view);
+                var random = columns.Except(Renumber(connection, columns, sql: ""));
+                if (random.FirstOrDefault(name => text.Contains(FindHighNumber(name)!, StringComparison.Ordinal)) is { } used)
+                {
+                    return used;
+                }
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// The end of a quoted name with a number. Times of day are too short for it, and so are two random numbers in 100,000.
+    /// </summary>
+    [GeneratedRegex(""":[0-9]{5,10}["'`\]]""")]
+    private static partial Regex QuotedNumber();
+
     /// <summary>Each row of <c>PRAGMA table_info</c> begins with the position and the name of a column.</summary>
     private static RowSet RenumberListed(Connection connection, RowSet columns)
     {
@@ -102,7 +144,7 @@ internal static class RandomColumnNames
     /// <summary>
     /// Whether a result may have such names. The regular ones need not be there: a query can select one table of a join in parentheses.
     /// </summary>
-    private static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
+    public static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
 
     /// <summary>The end of a name, such as <c>:80</c>, if that is a number beyond the regular ones; otherwise null.</summary>
     private static string? FindHighNumber(string column) =>

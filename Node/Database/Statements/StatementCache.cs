@@ -175,6 +175,8 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             Replacements = replacements,
             Context = authorizer.Context,
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],
+            UsedNames = [.. authorizer.UsedNames],
+            SearchedTables = [.. authorizer.SearchedTables],
         };
         return true;
     }

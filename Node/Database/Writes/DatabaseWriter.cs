@@ -337,7 +337,7 @@ internal sealed class DatabaseWriter : IDisposable
     {
         var outcome = Apply(write, ordinal, collectRows, interruption);
         return EffectDigest.OfDifference(ordinal, write.Effect, outcome) is { } digest
-            ? throw Differed(write, ordinal, outcome, digest)
+            ? throw Differed(write, ordinal, outcome, digest, _statements.HasUsedExtension())
             : ((WriteOutcome.Succeeded)outcome).Results;
     }
 
@@ -760,12 +760,15 @@ internal sealed class DatabaseWriter : IDisposable
         CheckStage();
     }
 
-    /// <summary>Spares a transaction the comparison of its first reads if nothing was written since their snapshot.</summary>
+    /// <summary>
+    /// Notes whether nothing was written since the snapshot of a transaction's first reads. If they came from this file, they need no
+    /// comparison. Those from another node's file do, or a value that its disk has changed would be written to all nodes.
+    /// </summary>
     private void AcceptBasis(TransactionJournal transaction)
     {
         if (transaction.Version == 0 && _executed.Count == 0 && AppliedIndex <= transaction.BasisIndex)
         {
-            transaction.Version = _version;
+            (transaction.BasisVersion, transaction.Version) = (_version, transaction.IsBasisLocal ? _version : 0);
         }
     }
 
@@ -850,7 +853,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal void ReplaceChanges() => _changeLog.Replaced(_entry.Index);
 
-    private ReplayMismatchException Differed(LoggedWrite write, int ordinal, WriteOutcome outcome, ulong digest)
+    private ReplayMismatchException Differed(LoggedWrite write, int ordinal, WriteOutcome outcome, ulong digest, bool usesExtension)
     {
         const int StatementCountMax = 5;
         var how = outcome switch
@@ -876,6 +879,7 @@ internal sealed class DatabaseWriter : IDisposable
         return new(
             $"The content of {Path} differs from the leader's. At entry {_entry.Index}, write {ordinal}: {how}. "
                 + (statements.Length > 0 ? $"Its SQL: {string.Join(", ", statements)}. " : "")
+                + (write.Command.Token is { } token ? $"It was sent with the token \"{token}\". " : "")
                 + $"The entry was not committed; the file remains at entry {AppliedIndex}.",
             _entry.Index,
             ordinal,
@@ -883,6 +887,7 @@ internal sealed class DatabaseWriter : IDisposable
         )
         {
             Path = Path,
+            MayBeNonDeterministic = usesExtension,
         };
     }
 }

@@ -34,6 +34,9 @@ internal static class EffectDigest
     /// <summary>The digest of an entry that a node cannot apply. It differs between nodes, so that a bug never gets a majority.</summary>
     public static ulong OfBug(int node) => Of(ordinal: -1, (byte)FailureCode.Internal, node, 0);
 
+    /// <summary>The digest of a node's own result of a non-deterministic write, which no other node can claim to share.</summary>
+    public static ulong OfOwnResult(int node) => Of(ordinal: -2, Done, node, 0);
+
     private static ulong Of(int ordinal, byte kind, long first, long second, ulong hash = 0)
     {
         Span<byte> bytes = stackalloc byte[21];

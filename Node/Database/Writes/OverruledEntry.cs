@@ -7,8 +7,17 @@ namespace DistDb.Node.Database.Writes;
 /// restore from the archive must leave out the same writes, or the restored data would not be the cluster's.
 /// </summary>
 /// <param name="batch">The entry's writes.</param>
-internal sealed class OverruledEntry(WriteBatch batch)
+/// <param name="keepsTransactions">Whether an interactive transaction is applied even if its effect is not the recorded one.</param>
+internal sealed class OverruledEntry(WriteBatch batch, bool keepsTransactions = false)
 {
+    private static readonly WriteOutcome _changed = new WriteOutcome.Failed(
+        new(
+            FailureCode.TransactionLost,
+            "The transaction had another effect on a majority of the nodes than on the leader, whose file may be damaged. It was rolled "
+                + "back; run it again from the beginning."
+        )
+    );
+
     private readonly List<int> _remaining = [.. Enumerable.Range(0, batch.Writes.Count)];
     private readonly SortedDictionary<int, WriteOutcome> _outcomes = [];
 
@@ -44,6 +53,13 @@ internal sealed class OverruledEntry(WriteBatch batch)
                 _remaining.Remove(i);
                 return false;
             }
+
+            if (IsChangedTransaction(batch.Writes[i], _outcomes[i]))
+            {
+                _outcomes[i] = _changed;
+                _remaining.Remove(i);
+                return false;
+            }
         }
 
         try
@@ -61,4 +77,15 @@ internal sealed class OverruledEntry(WriteBatch batch)
             return false;
         }
     }
+
+    /// <summary>
+    /// The client of an interactive transaction has chosen each statement after seeing the results of the earlier ones. If those were
+    /// wrong, the rest must not be applied either: a payout would be stored although its debit has changed no row.
+    /// </summary>
+    private bool IsChangedTransaction(LoggedWrite write, WriteOutcome outcome) =>
+        !keepsTransactions
+        && batch.Protocol >= ProtocolVersion.ChangedTransactionsAreLeftOut
+        && write.Command.Interactive is not null
+        && outcome is WriteOutcome.Succeeded { Effect: var effect }
+        && effect != write.Effect;
 }

@@ -18,6 +18,12 @@ internal sealed class ReplayMismatchException(string message, long entry, int or
     /// </summary>
     public Failure? CommitFailure { get; init; }
 
+    /// <summary>
+    /// Whether the difference needs no damaged file as its explanation: the write uses a SQLite extension, whose results may depend on the
+    /// machine, or it has had two different results on this node's file.
+    /// </summary>
+    public bool MayBeNonDeterministic { get; set; }
+
     /// <summary>The database file in which the write differed; null if SQLite rejected the commit.</summary>
     public string? Path { get; init; }
 

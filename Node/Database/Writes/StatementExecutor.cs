@@ -43,10 +43,12 @@ internal sealed class StatementExecutor(
     private readonly InternalStatement _rollBackStep = connection.CreateInternal("ROLLBACK TO step");
 
     private readonly StatementRunner _runner = new(connection);
+    private readonly DeterminismGuard _guard = new(connection, schema);
     private readonly TransactionSettings _settings = new(connection, cache, foreignKeys);
     private readonly ClientSavepoints _savepoints = new(connection, changes);
     private readonly List<StatementSummary> _summaries = [];
 
+    private readonly HashSet<string> _usedNames = [];
     private ExecutionScope? _scope;
 
     /// <summary>Summarizes the statements of the last transaction, of which there must be at least one.</summary>
@@ -57,6 +59,11 @@ internal sealed class StatementExecutor(
 
     /// <summary>Whether those statements only read, delete or drop. Their triggers may do more.</summary>
     public bool OnlyDeletes { get; private set; }
+
+    /// <summary>
+    /// Whether the last step has used something besides the content: the clock, random numbers, or what only an unlogged read may see.
+    /// </summary>
+    public bool HasUsedEnvironment { get; private set; }
 
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
@@ -78,6 +85,7 @@ internal sealed class StatementExecutor(
     public void BeginTransaction(bool withoutForeignKeys)
     {
         _summaries.Clear();
+        _usedNames.Clear();
         (OnlyReads, OnlyDeletes) = (true, true);
         if (withoutForeignKeys)
         {
@@ -108,6 +116,18 @@ internal sealed class StatementExecutor(
         connection.ResetForeignKeyViolations();
         return null;
     }
+
+    /// <summary>
+    /// Whether a statement of the last transaction has used an extension, also through a table, trigger, view or default.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public bool HasUsedExtension() =>
+        _usedNames.Any(name =>
+            connection
+                .ReadTexts("SELECT sql FROM main.sqlite_master WHERE type = 'table' AND name = ?1", name)
+                .Append(name)
+                .Any(options.Extensions.IsNamedIn)
+        );
 
     /// <summary>Resets the settings and savepoints of a transaction, whatever its outcome is.</summary>
     public void EndTransaction()
@@ -154,6 +174,7 @@ internal sealed class StatementExecutor(
             ReadUnlogged(run);
         }
 
+        HasUsedEnvironment = connection.HasUsedTimeOrRandom || connection.Authorizer.IsDescribing;
         return Finish(run);
     }
 
@@ -249,6 +270,7 @@ internal sealed class StatementExecutor(
         var freesSpace = !isRead && FreesSpace(prepared);
         (run.Prepared, run.Kind) = (prepared, isRead ? InteractiveStatementKind.Read : InteractiveStatementKind.Write);
         _summaries.Add(prepared.Summary);
+        _usedNames.UnionWith(prepared.UsedNames);
         OnlyReads &= isRead;
         OnlyDeletes &= isRead || freesSpace;
         var disk = DiskScope.Current;
@@ -273,7 +295,7 @@ internal sealed class StatementExecutor(
                 compactor.Request();
             }
 
-            run.Failure = Admit(prepared) ?? Execute(run, prepared);
+            run.Failure = Admit(prepared) ?? _guard.Begin(run.Statement, prepared, Scope.Mode) ?? Execute(run, prepared);
         }
         finally
         {
@@ -352,6 +374,7 @@ internal sealed class StatementExecutor(
         run.SchemaChange = prepared.Kind.ChangesSchema() ? new(connection, schema, options, prepared, _settings.IsLegacyAlterTable) : null;
         connection.WatchedRow = run is { InsertedTable: { } table, Statement.ExpectedKeys.Rowid: { } told } ? new(table, told) : null;
         var failure = _runner.Run(prepared, run.Statement.Parameters, Scope.CollectsRows, out run.Result, run.Observer)
+            ?? _guard.End(prepared, Scope.Mode)
             ?? (written.Length > 0 ? virtualTables.EndWrite(written) : null);
         if (failure is null)
         {

@@ -29,7 +29,7 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
             "The transaction's statements had a different result when they were repeated. It was rolled back; run it again."
         );
 
-    /// <summary>The error if a statement that ran under a delegated lock has another result on the leader.</summary>
+    /// <summary>The error if a statement that ran on the client's node has another result on the leader's file at the same entry.</summary>
     internal static Failure Differs { get; } =
         new(
             FailureCode.TransactionLost,
@@ -53,6 +53,14 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
 
     /// <summary>The entry whose content its first reads have seen; null if it has made none before it came to the leader.</summary>
     public long? BasisIndex { get; init; }
+
+    /// <summary>Whether those reads were answered from the file of the node that has this journal, so that they need no check.</summary>
+    public bool IsBasisLocal { get; init; }
+
+    /// <summary>
+    /// The <see cref="Version"/> of the content at <see cref="BasisIndex"/>, if the reads are checked on that; otherwise 0.
+    /// </summary>
+    public long BasisVersion { get; set; }
 
     /// <summary>Whether no other client can write to its database from now on.</summary>
     public bool HasWriteLock { get; set; }
@@ -100,6 +108,9 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
 
     /// <summary>The random numbers of the next statement.</summary>
     internal SeedOrdinals NextOrdinals => new(_statements.Count, int.MaxValue - 1 - _readCount);
+
+    /// <summary>Whether a failure means that two nodes' files of a database may differ.</summary>
+    public static bool IsDifference(Failure? failure) => failure?.Detail == Differs.Detail;
 
     /// <summary>Adds a read that the client's node has answered.</summary>
     public void AddRead(SeenResult read)

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Writes;
 
@@ -89,6 +90,15 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
             var left = limit == Timeout.InfiniteTimeSpan ? limit : new(Math.Max(0, (limit - spent).Ticks));
             var repeated = step.Digest is null ? TransactionContext.Failed with { Counters = statement.Counters } : statement;
             var (result, failure, kind) = Run(transaction, repeated, step.Ordinals, rights, left);
+
+            // On the content of the snapshot, only a difference between the two files can change a result that depends on nothing else.
+            var isOnBasis = version == transaction.BasisVersion && step.IsRead && connection.InTransaction;
+            if (isOnBasis && !DependsOnlyOnContent(step.Statement, result, failure))
+            {
+                rowid = statement.Counters is null ? rowid : statement.Counters.LastInsertRowid;
+                continue;
+            }
+
             if (failure is { Code: FailureCode.Timeout or FailureCode.Overloaded })
             {
                 return TransactionJournal.Unfinished(step, failure with { Counters = null });
@@ -101,7 +111,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
 
             if (!connection.InTransaction || (step.Digest is { } seen && seen != transaction.DigestOf(result, failure, kind)))
             {
-                return transaction.Conflict(step);
+                return isOnBasis ? TransactionJournal.Differs : transaction.Conflict(step);
             }
 
             var counters = result?.Counters ?? failure?.Counters ?? statement.Counters;
@@ -115,6 +125,16 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         transaction.Confirm(version, logged, connection.LastInsertId, rowid);
         return null;
     }
+
+    /// <summary>
+    /// Whether the read that has just run must have the same result as on a reader of another node. Readers use their own clock and random
+    /// numbers, and may look at their own file. A read that the writer refuses, or whose result is too large for it, cannot be compared.
+    /// </summary>
+    private bool DependsOnlyOnContent(Statement read, StatementResult? result, Failure? failure) =>
+        failure is not { Code: FailureCode.Forbidden or FailureCode.TooLarge }
+        && !statements.HasUsedEnvironment
+        && !SeenResult.MayShowFile(read.Sql)
+        && !RandomColumnNames.MayBeAmong(result?.Rows?.Columns ?? []);
 
     /// <summary>Executes the statements from a delegated lock as if the client sent them now, and compares their results.</summary>
     private Failure? Check(TransactionJournal transaction, WriteRights rights)

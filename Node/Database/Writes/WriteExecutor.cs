@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
 
@@ -128,9 +129,11 @@ internal sealed class WriteExecutor(
             : GeneratedKeys.Compare(command, results, "It was already executed with this result, by another request with the same id.");
 
     /// <summary>Stores a write's results if it has an idempotency key.</summary>
+    /// <param name="hash">What the stored results add to the write's hash. A repetition may get them from any node.</param>
     /// <returns>Why the write must fail, or null.</returns>
-    private Failure? Remember(EntryContext entry, WriteCommand command, StatementResult[] results, long bytesMax = long.MaxValue)
+    private Failure? Remember(EntryContext entry, WriteCommand command, StatementResult[] results, long bytesMax, out ulong hash)
     {
+        hash = 0;
         if (command.IdempotencyKey is null)
         {
             return null;
@@ -147,6 +150,7 @@ internal sealed class WriteExecutor(
         }
 
         _requests.Store(command, entry, bytes);
+        hash = entry.Protocol >= ProtocolVersion.HashedResults && results.Length > 0 ? XxHash3.HashToUInt64(bytes) : 0;
         return null;
     }
 
@@ -170,7 +174,7 @@ internal sealed class WriteExecutor(
             return new WriteOutcome.Failed(failure);
         }
 
-        _ = Remember(entry, command, []);
+        _ = Remember(entry, command, [], long.MaxValue, out _);
         savepoint.Release(entry);
         return new WriteOutcome.Succeeded([], default);
     }
@@ -204,9 +208,10 @@ internal sealed class WriteExecutor(
 
         var effect = new WriteEffect(failure is null ? results.Sum(result => result.RowsAffected) : 0, connection.LastInsertId);
         var rememberedBytesMax = isProposal ? DatabaseOptions.RememberedBytesMax : long.MaxValue;
+        ulong resultsHash = 0;
         failure ??= (rights.Expected is { } expected && expected != effect ? TransactionJournal.Irreproducible : null)
             ?? (bytesBefore is { } before ? size.Check(before, statements.OnlyDeletes) : null)
-            ?? Remember(entry, command, command.Interactive is null ? results : [], rememberedBytesMax);
+            ?? Remember(entry, command, command.Interactive is null ? results : [], rememberedBytesMax, out resultsHash);
         if (failure is not null)
         {
             savepoint.Rollback();
@@ -218,7 +223,7 @@ internal sealed class WriteExecutor(
             _receipts.Store(command, entry);
         }
 
-        return new WriteOutcome.Succeeded(results, effect with { Hash = savepoint.Release(entry) })
+        return new WriteOutcome.Succeeded(results, effect with { Hash = savepoint.Release(entry) ^ resultsHash })
         {
             Summary = isProposal ? statements.Summary : null,
             OnlyReads = statements.OnlyReads,

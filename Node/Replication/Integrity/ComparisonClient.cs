@@ -31,11 +31,13 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
     public void Receive(DetailReply reply) => _details.GetValueOrDefault(reply.Number)?.TrySetResult(reply.Content);
 
     /// <summary>Waits until each node has sent its reports, or is not expected to.</summary>
+    /// <param name="isEnough">Gets the replies so far, and returns whether the other nodes are no longer needed.</param>
     /// <returns>A reply for each node, in the stage <see cref="ComparisonStage.Done"/> or <see cref="ComparisonStage.Unable"/>.</returns>
     public async Task<Dictionary<NodeId, ComparisonReply>> GatherAsync(
         LogIndex index,
         CompareOperation operation,
         IReadOnlyList<NodeId> nodes,
+        Func<Dictionary<NodeId, ComparisonReply>, bool> isEnough,
         CancellationToken cancellationToken
     )
     {
@@ -78,6 +80,11 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
                 {
                     last[from] = reply;
                     stalledMs[from] = reply.Stage == ComparisonStage.Reading ? 0 : waitedMs;
+                }
+
+                foreach (var node in isEnough(last) ? nodes.Where(IsAwaited) : [])
+                {
+                    last[node] = new(index, ComparisonStage.Unable) { Problem = "a majority had already answered" };
                 }
             }
         }

@@ -9,6 +9,9 @@ internal enum ContentState
     /// <summary>It differs from a majority's, and an operator asked for a report only.</summary>
     Outvoted,
 
+    /// <summary>It has lost a vote. It stays in place until its copy has arrived, in case the winning file is lost before that.</summary>
+    Superseded,
+
     /// <summary>It is bad, and its lane will set it aside.</summary>
     Condemned,
 

@@ -10,8 +10,8 @@ namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Decides which snapshot this node requests next and from whom, and which one it installs (ADR 44). The cluster's file comes first,
-/// because it lets the node follow the log. Then it asks for its missing databases one by one, each from a peer that trusts its
-/// own file. Thread safe.
+/// because it lets the node follow the log. Then it asks for its missing and superseded databases one by one, each from a peer that
+/// trusts its own file. Thread safe.
 /// </summary>
 /// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>
 internal sealed class CopyRequests(
@@ -68,6 +68,8 @@ internal sealed class CopyRequests(
             }
         }
     }
+
+    private IEnumerable<string> Superseded => health.Contested.Where(file => file.Value.IsSuperseded).Select(file => file.Key);
 
     /// <summary>The leader no longer has the entries that this node needs next. It says so with each heartbeat.</summary>
     public void OnLacksEntries(NodeId leader, LogIndex baseIndex)
@@ -201,6 +203,8 @@ internal sealed class CopyRequests(
                 : turns.Current?.Name == name ? $"Requesting a copy from node {turns.Current.Donor}."
                 : turns.FindDonors(name).Any() ? "It waits for other copies."
                 : name == DatabaseName.Cluster ? "No node with a good copy can be reached; retrying."
+                : health.Of(name).IsSuperseded
+                    ? "No node with the winning file can send it now, so this node keeps its own. If that node is lost for good, remove it."
                 : "No node with a good copy can be reached; retrying. If there is none, restore or drop the database.";
         }
     }
@@ -219,7 +223,7 @@ internal sealed class CopyRequests(
                 deferral.OnProgress();
             }
 
-            if (isArriving || _arrived.Count > 0 || databases.Missing.All.IsEmpty)
+            if (isArriving || _arrived.Count > 0 || (databases.Missing.All.IsEmpty && !Superseded.Any()))
             {
                 _busyAtMs = time.GetTickMs();
             }
@@ -268,7 +272,7 @@ internal sealed class CopyRequests(
 
         // Databases that were written lately come first, because clients probably wait for them.
         bool IsWantedNow(string name) => IsWanted(name, deferred);
-        var names = deferred?.Positions.Keys ?? databases.Missing.All.Keys.Append(DatabaseName.Cluster);
+        var names = deferred?.Positions.Keys ?? databases.Missing.All.Keys.Concat(Superseded).Append(DatabaseName.Cluster);
         turns.Advance(isArriving, IsWantedNow, round: names.Where(IsWantedNow).OrderByDescending(databases.PositionOf));
         if (turns.Current is not { } turn)
         {
@@ -307,7 +311,7 @@ internal sealed class CopyRequests(
         }
 
         return deferred is null
-            ? databases.Missing.Contains(name)
+            ? databases.Missing.Contains(name) || health.Of(name).IsSuperseded
             : databases.Names.Contains(name)
                 && !databases.Missing.Contains(name)
                 && deferred.Positions.GetValueOrDefault(name) > databases.PositionOf(name);

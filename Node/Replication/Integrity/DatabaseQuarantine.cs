@@ -25,6 +25,9 @@ internal static class DatabaseQuarantine
     /// </summary>
     private const int KeptMax = 5;
 
+    /// <summary>Number of files to keep of one database, so that one tenant's repairs do not displace the files of all others.</summary>
+    private const int KeptPerDatabaseMax = 2;
+
     /// <summary>The path of a new folder for damaged files.</summary>
     public static string NextFolder(NodeFolder folder, DateTimeOffset now) =>
         Path.Combine(folder.QuarantinePath, string.Create(CultureInfo.InvariantCulture, $"databases-{now:yyyyMMdd'T'HHmmss.fff'Z'}"));
@@ -70,6 +73,19 @@ internal static class DatabaseQuarantine
     {
         var folders = Directory.Exists(folder.QuarantinePath) ? Directory.GetDirectories(folder.QuarantinePath, "databases-*") : [];
         foreach (var oldest in folders.OrderDescending().Skip(KeptMax))
+        {
+            FileRemoval.DeleteFolder(oldest);
+        }
+    }
+
+    /// <summary>Deletes all but the newest folders that contain only one database.</summary>
+    public static void DeleteOldestOf(NodeFolder folder, string database)
+    {
+        var folders = Directory.Exists(folder.QuarantinePath) ? Directory.GetDirectories(folder.QuarantinePath, "databases-*") : [];
+        var own = folders.Where(one =>
+            Directory.GetFiles(one, "*" + DatabaseFile.Extension).SequenceEqual([DatabaseFile.PathIn(one, database)])
+        );
+        foreach (var oldest in own.OrderDescending().Skip(KeptPerDatabaseMax))
         {
             FileRemoval.DeleteFolder(oldest);
         }

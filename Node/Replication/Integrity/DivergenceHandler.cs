@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Writes;
@@ -8,8 +9,9 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Acts on the votes about an entry whose effect differs between nodes: the lane continues if the majority agrees with this node, and its
-/// file is replaced if not. <see cref="DivergenceResolver"/> collects the votes.
+/// Acts on the votes about an entry whose effect differs between nodes (ADR 9). The lane continues if this node's result wins, and its file
+/// is replaced if another one does. If nothing is decided, the lane continues too, but the file serves no clients until a comparison or an
+/// operator has confirmed it. <see cref="DivergenceResolver"/> collects the votes.
 /// </summary>
 internal sealed partial class DivergenceHandler(
     DatabaseSet databases,
@@ -26,12 +28,18 @@ internal sealed partial class DivergenceHandler(
     /// <summary>Votes usually arrive at once. Only longer waits are logged.</summary>
     private const long PatienceMs = 2000;
 
+    /// <summary>How long a lane waits for a voter that does not answer. That is enough for a restart.</summary>
+    private const long AbsenceMaxMs = 10_000;
+
     // The databases whose content here is right by an operator's decision, while that is carried out.
     private readonly ConcurrentDictionary<string, bool> _kept = [];
 
     // As of the last sweep: the entries that nodes disagree about, and those of them that were logged.
     private volatile IReadOnlyList<OpenQuestion> _questions = [];
     private LogIndex[] _logged = [];
+
+    /// <summary>The last entry that had another effect on this node than on its leader, decided or not; null if there was none.</summary>
+    public Divergence? Last { get; private set; }
 
     /// <summary>Whether an operator's choice of this node's content is being carried out. Thread safe.</summary>
     public bool IsKept(string database) => _kept.ContainsKey(database);
@@ -45,6 +53,14 @@ internal sealed partial class DivergenceHandler(
     /// <summary>An entry has a different effect here than recorded, and its lane waits. Called by that lane's worker.</summary>
     public void OnDiffered(Divergence divergence)
     {
+        if (health.Of(divergence.Database).Divergence is { IsApplied: true } && !divergence.IsOfBug)
+        {
+            // The file already differs, so a vote about this entry would show nothing new.
+            scheduler.Overrule(divergence.Index, Ruling.Undecided);
+            return;
+        }
+
+        Last = divergence.IsOfBug ? Last : divergence;
         repair.Diverge(divergence);
         if (divergence.IsOfBug || directory.Membership.Voters.Any(v => v != directory.Self))
         {
@@ -61,16 +77,38 @@ internal sealed partial class DivergenceHandler(
         }
     }
 
-    /// <summary>The divergent entry was applied with the effect that it has here. Called by its lane's worker.</summary>
-    public void OnOverruled(Divergence divergence)
+    /// <summary>The effect that a divergent entry has here is applied, and recorded as the right one. Called by a worker.</summary>
+    /// <param name="divergence">The entry.</param>
+    /// <param name="ruling">Why it has won.</param>
+    public void OnOverruled(Divergence divergence, Ruling ruling)
     {
         repair.EndDivergence(divergence.Database);
-        if (!_kept.ContainsKey(divergence.Database))
+        if (ruling == Ruling.Survivor)
+        {
+            repair.EndDifference(divergence.Database, new(long.MaxValue));
+            LogSurvives(divergence.Index, divergence.Database);
+        }
+        else if (!_kept.ContainsKey(divergence.Database))
         {
             LogOverruled(divergence.Index);
         }
 
         verifier.Demand();
+    }
+
+    /// <summary>
+    /// An entry is about to be applied with this node's effect, although nothing is decided. Called by its lane's worker.
+    /// </summary>
+    /// <param name="name">Its database.</param>
+    /// <param name="index">The entry.</param>
+    /// <param name="divergence">The vote that remains open, which may be about an earlier entry; null if that has just ended.</param>
+    public void OnUndecided(string name, LogIndex index, Divergence? divergence)
+    {
+        repair.ContinueUndecided(name, index, divergence);
+        if (divergence is { IsApplied: false })
+        {
+            LogContinues(index, name);
+        }
     }
 
     /// <summary>Acts on the votes that have arrived. Called every few dozen milliseconds.</summary>
@@ -81,29 +119,29 @@ internal sealed partial class DivergenceHandler(
         List<LogIndex> undecided = [];
         foreach (var question in _questions)
         {
-            var isRight = question.Majority == question.Own || (question.Majority is null && _kept.ContainsKey(question.Database));
-            if (isRight && !health.Of(question.Database).IsStoppedByBug)
-            {
-                scheduler.Overrule(question.Index);
-            }
-            else if (!isRight && question.Majority is { } majority)
-            {
-                var what = majority == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
-                var reason = $"{DescribeDifference(question)} The voters have decided for {what}: {question.Votes.Describe()}.";
-                repair.Condemn(new(reason, question.Database), question.Votes.Opponents(majority));
-            }
-            else if (WinsTie(question))
-            {
-                scheduler.Uphold(question.Index);
-            }
-            else if (now - question.SinceMs >= PatienceMs)
+            var waitedMs = now - question.SinceMs;
+            if (!Act(question, waitedMs) && waitedMs >= PatienceMs)
             {
                 undecided.Add(question.Index);
-                OnUndecided(question);
+                if (!_logged.Contains(question.Index))
+                {
+                    LogUndecided(question.Index, DescribeUndecided(question));
+                }
             }
         }
 
         _logged = [.. undecided];
+        foreach (var (name, file) in health.Contested.Where(contested => contested.Value.IsStopped))
+        {
+            var since = file.Divergence?.Since ?? file.Since;
+            if ((time.GetUtcNow() - since).Duration().TotalMilliseconds >= PatienceMs && scheduler.BlocksOperation(name))
+            {
+                // A drop or restore waits behind the disputed entry, and all later operations of the cluster behind that one. The file is
+                // about to be replaced anyway, so its vote no longer matters.
+                var reason = $"{file.Reason ?? file.Divergence!.Reason} An operation on the database cannot wait for the decision.";
+                repair.Condemn(new(reason, name) { IsObsolete = true });
+            }
+        }
     }
 
     /// <summary>
@@ -119,6 +157,16 @@ internal sealed partial class DivergenceHandler(
     {
         var file = health.Of(name);
         var question = _questions.FirstOrDefault(question => question.Database == name);
+        if (question is null && file is { Divergence: null, DifferenceAt: { } index })
+        {
+            return RepairStatus.Of(
+                $"At entry {index}, this node's database \"{name}\" differed from another node's.",
+                file.Since,
+                "It accepts no writes until a comparison shows which file is right. If that finds no majority, start the missing nodes, or "
+                    + $"choose a node's data with distdb verify --keep NODE --database {name}."
+            );
+        }
+
         return RepairStatus.Of(
             file.Divergence?.Reason ?? $"Another node observed a different result of a log entry in the database \"{name}\".",
             file.Divergence?.Since ?? time.GetUtcNow().AddMilliseconds((question?.SinceMs - time.GetTickMs()) ?? 0),
@@ -127,9 +175,76 @@ internal sealed partial class DivergenceHandler(
                 null => "The voters are being asked.",
                 _ when question.Majority is null || file.IsStoppedByBug => DescribeUndecided(question),
                 _ when question.Majority == question.Own => "A majority observed the same result as this node, which resumes immediately.",
-                _ => "The voters have decided for a different result, so the bad file will be moved aside.",
+                _ => "The voters have decided for a different result, so this file will be replaced with a copy.",
             }
         );
+    }
+
+    /// <summary>Draws the consequences of the votes so far.</summary>
+    /// <returns>Whether the vote has a winner.</returns>
+    private bool Act(OpenQuestion question, long waitedMs)
+    {
+        var (file, votes) = (health.Of(question.Database), question.Votes);
+
+        // All databases depend on the cluster's file, so that one never continues without a majority.
+        var mayContinue =
+            file.Divergence is { IsOfBug: false } own && own.Index == question.Index && question.Database != DatabaseName.Cluster;
+        if (question.Majority == question.Own || (question.Majority is null && _kept.ContainsKey(question.Database)))
+        {
+            Win(question, Ruling.Majority);
+            return !file.IsStoppedByBug;
+        }
+
+        if (question.Majority is null && mayContinue && votes.Survivor == directory.Self)
+        {
+            Win(question, Ruling.Survivor);
+            return true;
+        }
+
+        if (WinsTie(question))
+        {
+            scheduler.Uphold(question.Index);
+            return true;
+        }
+
+        // Only a node with the recorded result declares a tie. If there are only copies of such a file, the others yield by themselves.
+        var yields = votes is { IsTie: true, HasRecordedResult: false } && votes.HasFileWith(LocalReplayResults.AsRecorded);
+        var winner = question.Majority ?? (yields ? LocalReplayResults.AsRecorded : null);
+        var isOverdue = waitedMs >= (votes is { IsComplete: true, IsTie: false, Survivor: null } ? PatienceMs : AbsenceMaxMs);
+        if (winner is { } effect && (votes.HasFileWith(effect) || !(mayContinue && isOverdue)))
+        {
+            var what = effect == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";
+            var reason = $"{DescribeDifference(question)} The voters have decided for {what}: {votes.Describe()}.";
+            repair.Supersede(question.Database, question.Index, reason, votes.Opponents(effect));
+            return true;
+        }
+
+        if (mayContinue && isOverdue)
+        {
+            // A lane that waited any longer would keep the node from truncating its log, which all databases share.
+            repair.Reinstate(question.Database);
+            scheduler.Overrule(question.Index, Ruling.Undecided);
+        }
+
+        return false;
+    }
+
+    private void Win(OpenQuestion question, Ruling ruling)
+    {
+        if (health.Of(question.Database).Divergence is not { IsOfBug: false } divergence || divergence.Index != question.Index)
+        {
+            return;
+        }
+
+        repair.Reinstate(question.Database);
+        if (divergence.IsApplied)
+        {
+            scheduler.Uphold(question.Index, ruling);
+        }
+        else
+        {
+            scheduler.Overrule(question.Index, ruling);
+        }
     }
 
     /// <summary>
@@ -142,22 +257,6 @@ internal sealed partial class DivergenceHandler(
         && health.Of(question.Database).IsSound
         && _questions.First(open => open.Database == question.Database) == question;
 
-    private void OnUndecided(OpenQuestion question)
-    {
-        if (!_logged.Contains(question.Index))
-        {
-            LogUndecided(question.Index, DescribeUndecided(question));
-        }
-
-        if (scheduler.BlocksOperation(question.Database))
-        {
-            // A drop or restore waits behind the disputed entry, and all later operations of the cluster behind that one. The file is about
-            // to be replaced anyway, so its vote no longer matters.
-            var reason = $"{DescribeDifference(question)} The database was dropped or restored before the decision.";
-            repair.Condemn(new(reason, question.Database) { IsObsolete = true });
-        }
-    }
-
     private string DescribeDifference(OpenQuestion question) =>
         health.Of(question.Database).Divergence?.Reason
         ?? $"The data in {databases.PathOf(question.Database)} is wrong: entry {question.Index} had another result on other nodes.";
@@ -168,7 +267,7 @@ internal sealed partial class DivergenceHandler(
                 + "apply the entry, restart them with a version that fixes the bug, or restore or drop the database."
             : $"{question.Votes.Quorum} of {question.Votes.VoterCount} voters must observe the same result. "
                 + $"So far: {question.Votes.Describe()}. "
-                + "Nothing was changed. Start the missing nodes (a copy of another node's file does not count), or "
+                + "No file was replaced. Start the missing nodes (a copy of another node's file does not count), or "
                 + (
                     question.Database == DatabaseName.Cluster
                         ? "stop the node that you consider damaged and start it once with --rebuild."
@@ -180,7 +279,7 @@ internal sealed partial class DivergenceHandler(
         EventId = 443,
         Level = LogLevel.Warning,
         Message = "No result of entry {Index} can get a majority, so the one that the leader recorded wins. The nodes with other "
-            + "results move their files to quarantine. Make a new backup: the archive may not lead to this result."
+            + "results replace their files with a copy. Make a new backup: the archive may not lead to this result."
     )]
     public partial void LogUpheld(LogIndex index);
 
@@ -198,6 +297,22 @@ internal sealed partial class DivergenceHandler(
             + "wrong. This node accepts requests again."
     )]
     private partial void LogOverruled(LogIndex index);
+
+    [LoggerMessage(
+        EventId = 476,
+        Level = LogLevel.Warning,
+        Message = "No node is left that has the recorded result of entry {Index}, so this node's result is now the content of the database "
+            + "\"{Database}\". The client of that write may have received another one. Check the data, and make a new backup."
+    )]
+    private partial void LogSurvives(LogIndex index, string database);
+
+    [LoggerMessage(
+        EventId = 477,
+        Level = LogLevel.Warning,
+        Message = "The vote about entry {Index} has no winner yet. This node applies it with its own result, so that the log can be "
+            + "truncated, but rejects requests for the database \"{Database}\" until a majority or an operator confirms that result."
+    )]
+    private partial void LogContinues(LogIndex index, string database);
 
     [LoggerMessage(
         EventId = 432,

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Transport;
 
@@ -5,8 +6,8 @@ namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Finds out which effect of a log entry is right if nodes disagree. A node that sees a different effect than recorded, or learns that a
-/// voter does, asks all others; each node that has executed the entry answers all of them; the majority of the voters decides. Thread
-/// safe.
+/// voter does, asks all others; each node answers all of them with its result, or abstains if it will never have one; the majority of the
+/// voters decides. Thread safe.
 /// </summary>
 /// <param name="isReplacedAfter">Returns whether a database was created or restored after an entry.</param>
 /// <param name="dispute">See <see cref="RepairCoordinator.Dispute"/>.</param>
@@ -29,21 +30,38 @@ internal sealed class DivergenceResolver(
     private readonly Lock _lock = new();
     private readonly SortedDictionary<LogIndex, Question> _questions = [];
 
+    /// <summary>Returns whether a copy of a database is on its way to this node.</summary>
+    public Func<string, bool> IsCopying { get; init; } = _ => false;
+
+    /// <summary>Returns the cluster's <see cref="ProtocolVersion"/>.</summary>
+    public Func<int> Protocol { get; init; } = () => ProtocolVersion.Current;
+
     /// <summary>Processes a peer's answer, and responds.</summary>
     public void Receive(NodeId from, ReplayVote vote, long nowMs)
     {
         lock (_lock)
         {
             Find(vote.Index, vote.Database, nowMs).ReplayResults[from] = (
-                new(vote.Effect, vote.Origin) { IsDecided = vote.IsDecided },
+                new(vote.Effect, vote.Origin) { IsDecided = vote.IsDecided, Kind = vote.Kind },
                 nowMs
             );
             UpdateDispute(nowMs);
         }
 
-        if (vote.IsQuestion && own.At(vote.Database, vote.Index) is { } mine)
+        if (!vote.IsQuestion)
         {
-            Broadcast(vote with { Effect = mine.Effect, Origin = mine.Origin, IsDecided = mine.IsDecided, IsQuestion = false });
+            return;
+        }
+
+        if (own.At(vote.Database, vote.Index) is { } mine)
+        {
+            Broadcast(
+                new(vote.Index, mine.Effect, IsQuestion: false, vote.Database, mine.Origin) { IsDecided = mine.IsDecided, Kind = mine.Kind }
+            );
+        }
+        else if (own.AbstentionAt(vote.Database, vote.Index, IsCopying(vote.Database)) is { } kind)
+        {
+            Broadcast(new(vote.Index, Effect: 0, IsQuestion: false, vote.Database, Origin: 0) { Kind = kind });
         }
     }
 
@@ -68,7 +86,7 @@ internal sealed class DivergenceResolver(
                     _questions.Remove(question.Index);
                 }
                 else if (
-                    own.At(question.Database, question.Index) is var (mine, origin)
+                    own.At(question.Database, question.Index) is (var mine, var origin){ Kind: var kind }
                     && Votes(question) is var tally
                     && (IsWaitingAt(question) || IsSuspect(question, mine, tally))
                 )
@@ -77,7 +95,7 @@ internal sealed class DivergenceResolver(
                     if (nowMs - question.AskedAtMs >= AskAgainMs)
                     {
                         question.AskedAtMs = nowMs;
-                        asked.Add(new(question.Index, mine, IsQuestion: true, question.Database, origin));
+                        asked.Add(new(question.Index, mine, IsQuestion: true, question.Database, origin) { Kind = kind });
                     }
                 }
             }
@@ -110,6 +128,12 @@ internal sealed class DivergenceResolver(
 
     private void Broadcast(ReplayVote vote)
     {
+        if (vote.Kind == VoteKind.InconclusiveResult && Protocol() < ProtocolVersion.VoteKinds)
+        {
+            // Nodes of the previous release can do without abstentions, but they need every result.
+            vote = vote with { Kind = VoteKind.Result };
+        }
+
         foreach (var peer in peers())
         {
             send(peer, vote);
@@ -146,7 +170,10 @@ internal sealed class DivergenceResolver(
         }
 
         var tally = new ReplayVoteTally(members(), votes);
-        question.Majority ??= tally.Majority;
+
+        // A decision lapses when no file with its result is left, for example because the winner of a tie has lost its disk.
+        var hasLapsed = question.Majority is { } decided && tally.IsComplete && !tally.HasFileWith(decided);
+        question.Majority = hasLapsed ? tally.Majority : question.Majority ?? tally.Majority;
         return tally;
     }
 

@@ -37,6 +37,15 @@ internal sealed record FileHealth
     /// </summary>
     public bool IsDisputed { get; private init; }
 
+    /// <summary>
+    /// An entry at which this file is known to differ from another node's, while nobody knows which one is right; otherwise null. Only a
+    /// later comparison ends that.
+    /// </summary>
+    public LogIndex? DifferenceAt { get; private init; }
+
+    /// <summary>While the file is <see cref="ContentState.Superseded"/>, the entry whose vote it has lost.</summary>
+    public LogIndex LostVoteAt { get; private init; }
+
     /// <summary>The copies that have replaced bad content since a comparison last confirmed the file.</summary>
     public int RepairCount { get; private init; }
 
@@ -46,6 +55,12 @@ internal sealed record FileHealth
     /// <inheritdoc cref="ContentState.Outdated"/>
     public bool IsOutdated => State == ContentState.Outdated;
 
+    /// <inheritdoc cref="ContentState.Superseded"/>
+    public bool IsSuperseded => State == ContentState.Superseded;
+
+    /// <summary>Whether its lane neither applies nor skips entries, because it waits for a vote or for the copy that follows one.</summary>
+    public bool IsStopped => IsSuperseded || Divergence is { IsApplied: false };
+
     /// <summary>Whether the content is bad again after several repairs, so that this process requests no more copies.</summary>
     public bool IsBeyondRepair => IsBeingReplaced && !IsOutdated && RepairCount >= RepairCountMax;
 
@@ -53,13 +68,16 @@ internal sealed record FileHealth
     public bool IsStoppedByBug => Divergence is { IsOfBug: true };
 
     /// <summary>Whether clients are served at all.</summary>
-    public bool CanServe => !IsBeingReplaced && Divergence is null;
+    public bool CanServe => !IsBeingReplaced && !IsSuperseded && Divergence is null;
 
     /// <summary>Whether nothing is known to be wrong with the content.</summary>
     public bool IsSound => State == ContentState.Good && Divergence is null;
 
     /// <summary>Whether the content is good enough for strong reads, to execute writes as the leader, and to be copied.</summary>
-    public bool IsTrusted => IsSound && !IsDisputed;
+    public bool IsTrusted => IsSound && !IsDisputed && DifferenceAt is null;
+
+    /// <summary>Whether the node's status shows a repair for it: it serves no clients, or waits for a decision.</summary>
+    public bool NeedsAttention => !CanServe || IsDisputed || DifferenceAt is not null;
 
     /// <summary>
     /// Its part of <see cref="HealthMonitor.Trouble"/>. A lane that waits at an entry is the worst, because its node cannot truncate its
@@ -68,14 +86,64 @@ internal sealed record FileHealth
     public int Trouble =>
         Divergence is not null ? 3
         : !IsSound ? 2
-        : IsDisputed ? 1
+        : !IsTrusted ? 1
         : 0;
 
     /// <summary>A comparison has confirmed the content.</summary>
-    public FileHealth FoundEqual() => IsBeingReplaced ? this : this with { State = ContentState.Good, RepairCount = 0 };
+    /// <param name="index">Its first entry. It says nothing about a later difference.</param>
+    public FileHealth FoundEqual(LogIndex index) =>
+        IsBeingReplaced || IsSuperseded || index <= DifferenceAt
+            ? this
+            : this with
+            {
+                State = ContentState.Good,
+                RepairCount = 0,
+                DifferenceAt = null,
+                Since = default,
+                Divergence = Divergence is { IsApplied: true } ? null : Divergence,
+            };
 
     /// <summary>A comparison found the content different from a majority's.</summary>
-    public FileHealth FoundDifferent() => IsBeingReplaced ? this : this with { State = ContentState.Outvoted };
+    public FileHealth FoundDifferent() => IsBeingReplaced || IsSuperseded ? this : this with { State = ContentState.Outvoted };
+
+    /// <summary>The file differs from another node's at an entry, and no majority is known for either.</summary>
+    public FileHealth Contradicted(LogIndex index, DateTimeOffset now) =>
+        IsBeingReplaced || index <= DifferenceAt ? this : this with { DifferenceAt = index, Since = Since == default ? now : Since };
+
+    /// <summary>No file that existed at an entry contradicts this one. That ends an earlier difference, but not a vote.</summary>
+    public FileHealth Uncontradicted(LogIndex index) =>
+        index > DifferenceAt && Divergence is not { IsApplied: true }
+            ? this with
+            {
+                DifferenceAt = null,
+                Since = Reason is null ? default : Since,
+            }
+            : this;
+
+    /// <summary>The file has lost the vote about an entry.</summary>
+    /// <param name="reason">Why, as a sentence.</param>
+    public FileHealth Superseded(LogIndex index, string reason, DateTimeOffset now) =>
+        IsBeingReplaced || IsSuperseded
+            ? this
+            : this with
+            {
+                State = ContentState.Superseded,
+                LostVoteAt = index,
+                Reason = reason,
+                Since = now,
+            };
+
+    /// <summary>The file that has won that vote is gone, or cannot be reached.</summary>
+    public FileHealth Reinstated() =>
+        IsSuperseded
+            ? this with
+            {
+                State = ContentState.Good,
+                LostVoteAt = default,
+                Reason = null,
+                Since = DifferenceAt is null ? default : Since,
+            }
+            : this;
 
     /// <summary>The content is bad and must be replaced. The first reason is kept.</summary>
     /// <param name="reason">Why, as a sentence.</param>
@@ -94,6 +162,7 @@ internal sealed record FileHealth
             QuarantineFolder = quarantineFolder ?? QuarantineFolder,
             MinIndex = minIndex,
             Divergence = null,
+            DifferenceAt = null,
         };
     }
 
@@ -106,8 +175,13 @@ internal sealed record FileHealth
     /// <param name="isOfConfirmed">Whether a comparison had confirmed that file. If not, a bad copy says nothing about this node.</param>
     public FileHealth Installed(bool isOfConfirmed = true)
     {
-        Invariant.Check(State is ContentState.Missing or ContentState.Outdated, "only a missing file is installed");
-        return new() { RepairCount = RepairCount + (isOfConfirmed && !IsOutdated ? 1 : 0) };
+        Invariant.Check(
+            State is ContentState.Missing or ContentState.Outdated or ContentState.Superseded,
+            "only a wanted copy is installed"
+        );
+
+        // A lost vote does not count, because a client can cause any number of them with non-deterministic writes.
+        return new() { RepairCount = RepairCount + (isOfConfirmed && State == ContentState.Missing ? 1 : 0) };
     }
 
     /// <summary>An entry has a different effect here than its leader recorded.</summary>

@@ -41,7 +41,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// </summary>
     public IReadOnlyDictionary<string, FileHealth> Contested => _contested;
 
-    /// <summary>Those of the <see cref="Files"/> that are disputed or serve no clients, except the outdated ones.</summary>
+    /// <summary>Those of the <see cref="Files"/> that <see cref="FileHealth.NeedsAttention"/>, except the outdated ones.</summary>
     public IReadOnlyDictionary<string, FileHealth> Faulty => _faulty;
 
     /// <summary>How many of the <see cref="Files"/> are outdated.</summary>
@@ -95,9 +95,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             }
 
             _files = next == FileHealth.Good ? _files.Remove(name) : _files.SetItem(name, next);
-            var isContested = next is { Divergence: not null } or { IsDisputed: true } or { State: ContentState.Outvoted };
+            var isContested = next.IsDisputed || next.Divergence is not null || !(next.IsTrusted || next.IsBeingReplaced);
             _contested = isContested ? _contested.SetItem(name, next) : _contested.Remove(name);
-            var isFaulty = !next.IsOutdated && (next.IsDisputed || !next.CanServe);
+            var isFaulty = !next.IsOutdated && next.NeedsAttention;
             _faulty = isFaulty ? _faulty.SetItem(name, next) : _faulty.Remove(name);
             _outdatedCount += (next.IsOutdated ? 1 : 0) - (current.IsOutdated ? 1 : 0);
             _trouble += next.Trouble - current.Trouble;

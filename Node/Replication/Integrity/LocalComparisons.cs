@@ -15,8 +15,8 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="position">How far they have applied the log.</param>
 /// <param name="startedAfter">The end of the log when this process started.</param>
 /// <param name="copies">Knows their origins.</param>
-/// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null. It gets the database if there
-/// is only one.</param>
+/// <param name="health">Knows which of them are stopped.</param>
+/// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
 /// <param name="problem">Called with problems that an operator should know about.</param>
 internal sealed class LocalComparisons(
@@ -24,7 +24,8 @@ internal sealed class LocalComparisons(
     ReplicaPosition position,
     LogIndex startedAfter,
     CopyRecords copies,
-    Func<string?, string?> findObstacle,
+    HealthMonitor health,
+    Func<string?> findObstacle,
     Action<NodeId, PeerMessage> send,
     NodeRuntime runtime,
     Action<string> problem
@@ -110,7 +111,7 @@ internal sealed class LocalComparisons(
     /// <summary>Sends the reports if they are ready. Otherwise says so, and sends them when they are.</summary>
     public void Answer(NodeId from, ComparisonRequest request)
     {
-        var obstacle = findObstacle(request.Database);
+        var obstacle = findObstacle();
 
         // Begin precedes the entry.
         var isPast = position.AppliedOf(DatabaseName.Cluster) >= request.Index;
@@ -186,7 +187,10 @@ internal sealed class LocalComparisons(
         {
             foreach (var name in comparison.Operation.Databases)
             {
-                await position.WaitForAsync(name, index, comparison.Ended);
+                if (!await ReachAsync(name, index, comparison.Ended))
+                {
+                    comparison.Stopped.Add(name);
+                }
             }
 
             comparison.Content.Complete(comparison.Operation.Databases);
@@ -200,6 +204,23 @@ internal sealed class LocalComparisons(
         }
 
         waiting.ForEach(early => Answer(early.Key, early.Value));
+    }
+
+    /// <summary>Waits for a lane. Returns false if it is stopped for a vote, which must not keep the others from being compared.</summary>
+    private async Task<bool> ReachAsync(string name, LogIndex index, CancellationToken ended)
+    {
+        if (position.AppliedOf(name) < index)
+        {
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(ended);
+            await Task.WhenAny(
+                position.WaitForAsync(name, index, either.Token),
+                health.WaitForAsync(() => health.Of(name).IsStopped, either.Token)
+            );
+            either.Cancel();
+            ended.ThrowIfCancellationRequested();
+        }
+
+        return position.AppliedOf(name) >= index;
     }
 
     private void ReportBug(Exception e) =>
@@ -262,9 +283,14 @@ internal sealed class LocalComparisons(
             return new(Hash: 0);
         }
 
-        if (databases.Missing.Contains(name))
+        if (databases.Missing.Contains(name) || health.Of(name).IsSuperseded)
         {
             return DatabaseReport.Unchecked($"it waits for a copy of \"{name}\"");
+        }
+
+        if (comparison.Stopped.Contains(name))
+        {
+            return DatabaseReport.Unchecked($"it waits for the voters' decision about an entry of \"{name}\"");
         }
 
         try
@@ -336,7 +362,10 @@ internal sealed class LocalComparisons(
 
         public CancellationToken Ended => _ended.Token;
 
-        /// <summary>Whether its databases have reached its entry.</summary>
+        /// <summary>Its databases that have not reached its entry, because they were stopped.</summary>
+        public HashSet<string> Stopped { get; } = [];
+
+        /// <summary>Whether all its other databases have reached its entry.</summary>
         public bool IsComplete { get; set; }
 
         public long UsedAtMs { get; set; }

@@ -1,4 +1,6 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Integrity;
 
@@ -13,7 +15,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     private HashSet<long> _upheld = [];
     private LogIndex _since;
 
-    /// <summary>The entries at which lanes wait, because they have a different effect here than recorded.</summary>
+    /// <summary>The undecided entries that have a different effect here than recorded; at most one for each file.</summary>
     public IEnumerable<Divergence> Divergences => health.Contested.Values.Select(file => file.Divergence).OfType<Divergence>();
 
     /// <summary>The files were opened.</summary>
@@ -56,8 +58,8 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     }
 
     /// <summary>
-    /// An entry's effect on this node's file. Null if the file is being replaced, or if this node has not executed the entry, unless it
-    /// knows the decision about it.
+    /// An entry's effect on this node's file. Null if the file is being replaced or has lost an earlier vote, or if this node has not
+    /// executed the entry, unless it knows the decision about it.
     /// </summary>
     /// <param name="database">The entry's file.</param>
     /// <param name="index">The entry.</param>
@@ -65,20 +67,47 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     {
         // The position first: a lane skips entries only after its file's health has changed.
         var isApplied = index <= position.AppliedOf(database);
+        var file = health.Of(database);
+        if (health.FindFailing(database, one => !one.IsBeingReplaced) is not null || IsAfterLostVote(file, index))
+        {
+            return null;
+        }
+
         ulong? decided;
         ulong? effect;
+        var divergence = file.Divergence?.Index == index ? file.Divergence : null;
         lock (_lock)
         {
             decided = OverruledAt(index) ?? (_upheld.Contains(index.Value) ? AsRecorded : null);
             effect =
-                health.FindFailing(database, file => !file.IsBeingReplaced) is not null ? null
-                : health.Of(database).Divergence is { } divergence && divergence.Index == index ? divergence.Effect
-                : !isApplied ? null
+                divergence is not null ? divergence.Effect
+                : !isApplied || file.Divergence?.Index < index ? null
                 : decided ?? (index > LogIndex.Max(_since, copies.IndexOf(database)) ? AsRecorded : null);
         }
 
-        return effect is null ? null : new(effect.Value, copies.OriginOf(database)) { IsDecided = effect == decided };
+        return effect is null
+            ? null
+            : new(effect.Value, copies.OriginOf(database))
+            {
+                IsDecided = effect == decided,
+                Kind = divergence is { MayBeNonDeterministic: true } or { IsOfBug: true } ? VoteKind.InconclusiveResult : VoteKind.Result,
+            };
     }
+
+    /// <summary>Why this node will never have a result for an entry; null if it has one, or may still get one.</summary>
+    /// <param name="database">The entry's file.</param>
+    /// <param name="index">The entry.</param>
+    /// <param name="isCopying">Whether a copy of that file is on its way. It may have the result that others would give up on.</param>
+    public VoteKind? AbstentionAt(string database, LogIndex index, bool isCopying)
+    {
+        var (isApplied, file) = (index <= position.AppliedOf(database), health.Of(database));
+        return !health.CanServe(DatabaseName.Cluster) ? null
+            : IsAfterLostVote(file, index) || (file.IsBeingReplaced && isApplied) ? (isCopying ? null : VoteKind.NoFile)
+            : isApplied && !(file.Divergence?.Index <= index) && At(database, index) is null ? VoteKind.Copied
+            : null;
+    }
+
+    private static bool IsAfterLostVote(FileHealth file, LogIndex index) => file.IsSuperseded && file.LostVoteAt < index;
 }
 
 /// <summary>What a node says about the effect of an entry.</summary>
@@ -88,4 +117,10 @@ internal readonly record struct EffectVote(ulong Effect, ulong Origin)
 {
     /// <summary>Whether a majority, an operator or a tie has already decided for that effect.</summary>
     public bool IsDecided { get; init; }
+
+    /// <inheritdoc cref="ReplayVote.Kind"/>
+    public VoteKind Kind { get; init; }
+
+    /// <summary>Whether it has an effect, unlike an abstention.</summary>
+    public bool HasResult => Kind is VoteKind.Result or VoteKind.InconclusiveResult;
 }

@@ -51,7 +51,10 @@ internal sealed class OperatorVerifications(
             return new VerifyAnswer.NotDone(failure);
         }
 
-        if (health.Of(database) is { IsBeingReplaced: true } or { IsStoppedByBug: true } || !divergences.TryBeginKeeping(database))
+        if (
+            health.Of(database) is { IsBeingReplaced: true } or { IsSuperseded: true } or { IsStoppedByBug: true }
+            || !divergences.TryBeginKeeping(database)
+        )
         {
             var why = divergences.IsKept(database) ? "is already being kept" : "is bad";
             return new VerifyAnswer.NotDone(

@@ -67,6 +67,11 @@ internal sealed partial class RepairCoordinator(
         }
 
         copies.ForgetDropped(databases.IsDroppedAfter);
+        foreach (var name in copies.ListUndecided())
+        {
+            Contradict(name, copies.IndexOf(name));
+        }
+
         if (copies.HasUnconfirmed)
         {
             verifier.Demand();
@@ -97,6 +102,94 @@ internal sealed partial class RepairCoordinator(
 
     /// <summary>A comparison has outvoted a file. It stays in place, but no peer may copy it.</summary>
     public void Outvote(string name) => Withdraw(name, file => file.FoundDifferent());
+
+    /// <summary>A file differs from another node's. It accepts no writes until a later comparison has a verdict.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="index">An entry at which the difference existed.</param>
+    public void Contradict(string name, LogIndex index)
+    {
+        var isNew = health.Of(name).DifferenceAt is null;
+        health.Update(name, file => file.Contradicted(index, Now));
+        if (isNew)
+        {
+            LogContradicted(name);
+        }
+    }
+
+    /// <inheritdoc cref="FileHealth.Uncontradicted"/>
+    public void EndDifference(string name, LogIndex index) => health.Update(name, file => file.Uncontradicted(index));
+
+    /// <summary>A lane is about to apply an entry with this node's effect, although the vote has no winner. Needs that lane.</summary>
+    /// <inheritdoc cref="DivergenceHandler.OnUndecided" path="/param"/>
+    public void ContinueUndecided(string name, LogIndex index, Divergence? divergence)
+    {
+        // After a restart, this node must neither claim the recorded effect for that entry, nor trust the file.
+        copies.Add(name, index, copies.OriginOf(name), isComplete: true);
+        health.Update(name, file =>
+            (divergence is null || file.Divergence is null ? file : file.Diverged(divergence with { IsApplied = true })).Contradicted(
+                index,
+                Now
+            )
+        );
+    }
+
+    // Supersede
+
+    /// <summary>
+    /// A file has lost a vote. It serves no clients from now on, but stays in place until its copy has arrived: after a tie, only one node
+    /// has the winning file, and the database would be gone with that node's disk.
+    /// </summary>
+    /// <param name="name">The file.</param>
+    /// <param name="index">The entry of the vote.</param>
+    /// <param name="reason">The problem, as a sentence.</param>
+    /// <param name="unfitDonors">The nodes whose files have lost too.</param>
+    public void Supersede(string name, LogIndex index, string reason, IReadOnlyList<NodeId> unfitDonors)
+    {
+        if (name == DatabaseName.Cluster)
+        {
+            Condemn(new(reason), unfitDonors);
+        }
+        else if (health.Of(name) is { IsSuperseded: false, IsBeingReplaced: false })
+        {
+            requests.Avoid(name, unfitDonors);
+            Withdraw(name, file => file.Superseded(index, reason, Now));
+            LogLost(reason, name);
+        }
+    }
+
+    /// <inheritdoc cref="FileHealth.Reinstated"/>
+    public void Reinstate(string name) => health.Update(name, file => file.Reinstated());
+
+    /// <summary>Replaces a superseded file with its copy, and moves it to quarantine. Needs its lane.</summary>
+    /// <returns>False if the file is not superseded, or the copy cannot be used. <see cref="Install"/> must then follow.</returns>
+    public bool TryReplace(ReceivedSnapshot snapshot)
+    {
+        var name = snapshot.Database;
+        if (!health.Of(name).IsSuperseded || !databases.Missing.MayReplace(name, snapshot.Path))
+        {
+            return false;
+        }
+
+        var quarantine = DatabaseQuarantine.NextFolder(folder, Now);
+        copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: true);
+        try
+        {
+            databases.Missing.Replace(name, snapshot.Path, quarantine);
+        }
+        catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
+        {
+            LogDamagedCopy(name, e.Message);
+            Condemn(new(e.Message, name));
+            return false;
+        }
+
+        var what = $"the database \"{name}\" was";
+        LogMovedAside(what, quarantine);
+        databases.ChangeNotifier.Notify(name);
+        FileRemoval.DeleteFolder(snapshot.Folder);
+        OnInstalled(snapshot);
+        return true;
+    }
 
     // Condemn
 
@@ -269,7 +362,7 @@ internal sealed partial class RepairCoordinator(
 
         foreach (var name in health.Files.Keys.Where(name => name == (database ?? name)))
         {
-            health.Update(name, file => file.FoundEqual());
+            health.Update(name, file => file.FoundEqual(index));
         }
     }
 
@@ -370,13 +463,18 @@ internal sealed partial class RepairCoordinator(
 
     private void OnInstalled(ReceivedSnapshot snapshot)
     {
+        var (name, old) = (snapshot.Database, health.Of(snapshot.Database));
+        if (!old.IsOutdated && !snapshot.IsOfCluster)
+        {
+            DatabaseQuarantine.DeleteOldestOf(folder, name);
+        }
+
         // A database that is still missing may have its last copy there.
         if (databases.Missing.All.IsEmpty)
         {
             DatabaseQuarantine.DeleteOldest(folder);
         }
 
-        var (name, old) = (snapshot.Database, health.Of(snapshot.Database));
         var wasBad = old.State is not (ContentState.Good or ContentState.Outdated);
         if (wasBad && !snapshot.IsOfCluster)
         {
@@ -446,6 +544,13 @@ internal sealed partial class RepairCoordinator(
         Message = "This node lacked a file for the restore of \"{Database}\", and rejects requests for it until it has a copy."
     )]
     private partial void LogMissedRestore(string database);
+
+    [LoggerMessage(
+        EventId = 475,
+        Level = LogLevel.Warning,
+        Message = "This node's database \"{Database}\" differs from another node's. It accepts no writes until a comparison has a verdict."
+    )]
+    private partial void LogContradicted(string database);
 
     [LoggerMessage(EventId = 426, Level = LogLevel.Information, Message = "Repair: {What} moved to {File}.")]
     private partial void LogMovedAside(string what, string file);

@@ -15,7 +15,7 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
     {
         get
         {
-            static bool IsFine(FileHealth file) => file.CanServe && !file.IsDisputed;
+            static bool IsFine(FileHealth file) => !file.NeedsAttention;
             if (health.FindFailing(null, IsFine) is null or DatabaseName.Cluster)
             {
                 return IsFine(health.Of(DatabaseName.Cluster)) ? null : Describe(DatabaseName.Cluster);
@@ -42,10 +42,8 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
     }
 
     /// <summary>Why this node will not take part in a comparison soon, as a clause; null if it may.</summary>
-    /// <param name="database">The database, if it is the only one in the comparison.</param>
-    public string? FindObstacle(string? database) =>
-        health.FindFailing(database, file => file.Divergence is null) is { } name
-            ? $"it waits for the voters' decision about entry {health.Of(name).Divergence?.Index}"
+    public string? FindObstacle() =>
+        health.Of(DatabaseName.Cluster).Divergence is { } divergence ? $"it waits for the voters' decision about entry {divergence.Index}"
         : health.IsReplacingAll ? "its data is being replaced"
         : requests.LacksEntries ? "it needs a snapshot to catch up"
         : null;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using DistDb.Node.Raft;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Integrity;
 
@@ -9,16 +10,18 @@ namespace DistDb.Node.Replication.Integrity;
 internal sealed class ReplayVoteTally
 {
     private readonly Membership _members;
+    private readonly IReadOnlyDictionary<NodeId, EffectVote> _answers;
     private readonly Dictionary<NodeId, ulong> _votes;
 
     // For each result, the number of voters' files that have it and are no copies of each other.
     private readonly Dictionary<ulong, int> _independentCounts;
 
     /// <param name="members">The members; only voters count.</param>
-    /// <param name="votes">What nodes saw. Those that have not answered are missing.</param>
-    public ReplayVoteTally(Membership members, IReadOnlyDictionary<NodeId, EffectVote> votes)
+    /// <param name="answers">What nodes saw, or why they abstain. Those that have not answered are missing.</param>
+    public ReplayVoteTally(Membership members, IReadOnlyDictionary<NodeId, EffectVote> answers)
     {
-        _members = members;
+        (_members, _answers) = (members, answers);
+        var votes = answers.Where(answer => answer.Value.HasResult).ToDictionary();
         _votes = votes.ToDictionary(o => o.Key, o => o.Value.Effect);
         _independentCounts = votes
             .Where(vote => members.IsVoter(vote.Key))
@@ -48,12 +51,37 @@ internal sealed class ReplayVoteTally
     /// <summary>The effect that a majority of the voters saw, or that was decided on; null if there is none yet.</summary>
     public ulong? Majority { get; }
 
+    /// <summary>Whether every voter has answered, so that waiting cannot change the outcome.</summary>
+    public bool IsComplete => _members.Voters.All(_answers.ContainsKey);
+
     /// <summary>
-    /// Whether no result can get a majority, whatever the missing voters report. Copies count here, or a changed file and its copy would
-    /// win against a good one by way of a tie. Nor is it a tie if the recorded result has copies among its votes, and fewer independent
-    /// replicas than another one: of four voters, a changed file and its copy would replace two good ones.
+    /// Whether the recorded result should win although it has no majority: no other result can get one either, and nothing suggests that
+    /// the leader's file was damaged.
     /// </summary>
-    public bool IsTie
+    public bool IsTie => Majority is null && (IsSplit || (IsComplete && IsInconclusive));
+
+    /// <summary>
+    /// The voter whose result wins because all files with the recorded one are gone; null if some node may still have such a file. All
+    /// nodes choose the same one: the lowest id among those with the most common result.
+    /// </summary>
+    public NodeId? Survivor =>
+        !IsComplete || Majority is not null || HasFileWith(LocalReplayResults.AsRecorded)
+            ? null
+            : _members
+                .Voters.Where(_votes.ContainsKey)
+                .OrderBy(voter => (-_independentCounts[_votes[voter]], voter.Value))
+                .Cast<NodeId?>()
+                .FirstOrDefault();
+
+    /// <summary>Whether a voter has the result that the leader recorded.</summary>
+    public bool HasRecordedResult => _independentCounts.ContainsKey(LocalReplayResults.AsRecorded);
+
+    /// <summary>
+    /// Whether the results are so scattered that none can get a majority, whatever the missing voters report. Copies count here, or a
+    /// changed file and its copy would win against a good one by way of a tie. Nor is it a tie if the recorded result has copies among its
+    /// votes, and fewer independent replicas than another one: of four voters, a changed file and its copy would replace two good ones.
+    /// </summary>
+    private bool IsSplit
     {
         get
         {
@@ -64,13 +92,20 @@ internal sealed class ReplayVoteTally
             // With two independent replicas, a single damaged file on the leader would be enough to replace the only good one and its
             // copies.
             return _independentCounts.Values.Sum() > 2
-                && counts.DefaultIfEmpty().Max() + (VoterCount - counts.Sum()) < Quorum
+                && counts.DefaultIfEmpty().Max() + _members.Voters.Count(voter => !_answers.ContainsKey(voter)) < Quorum
                 && (independentCount == voteCount || independentCount == _independentCounts.Values.Max());
         }
     }
 
-    /// <summary>Whether a voter has the result that the leader recorded.</summary>
-    public bool HasRecordedResult => _independentCounts.ContainsKey(LocalReplayResults.AsRecorded);
+    /// <summary>Whether voters disagree with the leader, but each of them can explain that without a damaged file.</summary>
+    private bool IsInconclusive =>
+        Opponents(LocalReplayResults.AsRecorded).Where(_members.IsVoter).ToList() is [_, ..] opponents
+        && opponents.TrueForAll(voter => _answers[voter].Kind == VoteKind.InconclusiveResult);
+
+    /// <summary>
+    /// Whether a node may be able to send a file with an effect: it has that result, or a copy whose result it cannot tell.
+    /// </summary>
+    public bool HasFileWith(ulong effect) => _votes.ContainsValue(effect) || _answers.Values.Any(answer => answer.Kind == VoteKind.Copied);
 
     /// <summary>Members that saw a different effect.</summary>
     public IReadOnlyList<NodeId> Opponents(ulong effect) =>
@@ -80,20 +115,24 @@ internal sealed class ReplayVoteTally
     public string Describe()
     {
         List<string> parts = [];
-        foreach (var group in _members.Voters.GroupBy(v => _votes.TryGetValue(v, out var its) ? its : (ulong?)null).OrderBy(g => g.First()))
+        foreach (var group in _members.Voters.GroupBy(AnswerOf).OrderBy(g => g.First()))
         {
             NodeId[] nodes = [.. group];
             var (has, names) = (nodes.Length == 1 ? "has" : "have", RepairCoordinator.Names(nodes));
             parts.Add(
                 group.Key switch
                 {
-                    null => $"{names} {has} not reported",
-                    LocalReplayResults.AsRecorded => $"{names} {has} the recorded result",
-                    var digest => string.Create(CultureInfo.InvariantCulture, $"{names} observed a different result ({digest:x16})"),
+                    (null, false) => $"{names} {has} not reported",
+                    (null, true) => $"{names} {has} not executed the entry",
+                    (LocalReplayResults.AsRecorded, _) => $"{names} {has} the recorded result",
+                    var (digest, _) => string.Create(CultureInfo.InvariantCulture, $"{names} observed a different result ({digest:x16})"),
                 }
             );
         }
 
         return string.Join(", ", parts);
+
+        (ulong? Effect, bool HasAnswered) AnswerOf(NodeId node) =>
+            (_votes.TryGetValue(node, out var its) ? its : null, _answers.ContainsKey(node));
     }
 }

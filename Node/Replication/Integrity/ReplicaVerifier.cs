@@ -126,6 +126,16 @@ internal sealed class ReplicaVerifier(
     public Task<VerifyAnswer> VerifyAsync(bool repairs, Caller caller, CancellationToken cancellationToken) =>
         VerifyAsync(() => PlanAll(checksIndexes: true, repairs), caller, cancellationToken);
 
+    /// <summary>Compares one database before this node's file of it is copied. A file that loses is repaired.</summary>
+    /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
+    public Task<VerifyAnswer> CompareSourceAsync(string database, CancellationToken cancellationToken)
+    {
+        // Whoever loads the copy checks its indexes.
+        var running = runner.Start(runner.Create(PlanOne(database) with { ChecksIndexes = _ => false, Source = self }));
+        _ = running.LogFailureAsync(logger, "Comparing a database");
+        return running.WaitAsync(cancellationToken);
+    }
+
     /// <inheritdoc cref="VerificationRunner.ProbeAsync"/>
     public Task<Failure?> ProbeAsync(Caller caller) => runner.ProbeAsync(caller);
 
@@ -221,6 +231,19 @@ internal sealed class ReplicaVerifier(
         }
     }
 
+    /// <summary>Has the databases with a known difference compared until each has a verdict. Called every few dozen milliseconds.</summary>
+    /// <inheritdoc cref="VerificationSchedule.TakeContradicted" path="/param[@name='contradicted']"/>
+    public void Examine(IReadOnlyList<string> contradicted)
+    {
+        lock (_lock)
+        {
+            if (_schedule.TakeContradicted(contradicted, runtime.Time.GetTickMs()) is { } name)
+            {
+                _ = ExamineAsync(name).LogFailureAsync(logger, "Comparing a database");
+            }
+        }
+    }
+
     public void Dispose()
     {
         runner.Stop();
@@ -306,7 +329,7 @@ internal sealed class ReplicaVerifier(
     /// <summary>The caller holds the lock.</summary>
     private void Schedule(VerificationPlan plan)
     {
-        var run = runner.Create(plan);
+        var run = runner.Create(plan with { IgnoresLost = true });
         _scheduled = (run, runner.Start(run).LogFailureAsync(logger, "A verification"));
     }
 
@@ -320,7 +343,7 @@ internal sealed class ReplicaVerifier(
         {
             lock (_lock)
             {
-                _schedule.Examined(runtime.Time.GetTickMs());
+                _schedule.Examined(name, runtime.Time.GetTickMs());
             }
         }
     }

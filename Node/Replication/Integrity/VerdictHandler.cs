@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Telemetry;
@@ -7,6 +8,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Acts on the results of comparisons: confirms this node's copies, and has the files replaced that were outvoted (ADR 9).
 /// </summary>
+/// <param name="mayBeAtPeer">Returns whether another node may have a good file of a database.</param>
 internal sealed partial class VerdictHandler(
     MemberDirectory directory,
     HealthMonitor health,
@@ -14,6 +16,7 @@ internal sealed partial class VerdictHandler(
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
     RepairCoordinator repair,
+    Func<string, bool> mayBeAtPeer,
     NodeInstruments instruments,
     TimeProvider time,
     ILogger logger
@@ -43,6 +46,7 @@ internal sealed partial class VerdictHandler(
         if (result.Database is { } database)
         {
             OnCompared(result, database, isOfContent);
+            UpdateDifference(result, database, isOfContent);
             return;
         }
 
@@ -113,6 +117,29 @@ internal sealed partial class VerdictHandler(
                 : $"differs from the majority ({RepairCoordinator.Names(healthy)})";
             NodeId[] unfit = [.. result.Nodes.Where(n => n.Health >= ComparisonVerdict.Differs).Select(n => n.Node)];
             repair.Condemn(new($"At entry {result.Index}, this node's database \"{database}\" {what}.", database), unfit);
+        }
+    }
+
+    /// <summary>
+    /// Without a majority, two files that differ are both suspect: a write that is computed from the wrong one would store its value on all
+    /// nodes. The cluster's file is exempt, because that would stop all databases.
+    /// </summary>
+    private void UpdateDifference(VerificationResult result, string database, bool isOfContent)
+    {
+        var verdict = result.HealthOf(Self);
+        if (!isOfContent || verdict == ComparisonVerdict.Silent || database == DatabaseName.Cluster)
+        {
+            return;
+        }
+
+        bool IsUndecided(NodeId node) => result.HealthOf(node) == ComparisonVerdict.Undecided;
+        if (IsUndecided(Self) && result.Differences.Any(difference => difference.Nodes.Any(IsUndecided)))
+        {
+            repair.Contradict(database, result.Index);
+        }
+        else if (result.Nodes.Count(node => node.Health != ComparisonVerdict.Silent) > 1 || !mayBeAtPeer(database))
+        {
+            repair.EndDifference(database, result.Index);
         }
     }
 

@@ -38,6 +38,17 @@ internal sealed record VerificationPlan(
     /// <summary>The node whose content is right by an operator's decision; null if the majority decides.</summary>
     public NodeId? Kept { get; init; }
 
+    /// <summary>
+    /// The node whose file is about to be copied; otherwise null. The comparison ends as soon as that file has a verdict.
+    /// </summary>
+    public NodeId? Source { get; init; }
+
+    /// <summary>
+    /// Whether a database that no node can compare is left out of the result. Otherwise a lost database would keep the copies of all others
+    /// from being confirmed.
+    /// </summary>
+    public bool IgnoresLost { get; init; }
+
     /// <summary>Groups the databases into comparisons, of which there is at least one.</summary>
     /// <param name="bytesOf">Returns the size of a database.</param>
     public IEnumerable<CompareOperation> Split(Func<string, long> bytesOf)

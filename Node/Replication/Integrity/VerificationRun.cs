@@ -165,7 +165,7 @@ internal sealed class VerificationRun(
         var started = time.GetTimestamp();
         NodeId[] asked = [.. _nodes.Where(node => !_leftOut.ContainsKey(node))];
         Dictionary<NodeId, IReadOnlyList<DatabaseReport>> reports = [];
-        foreach (var (node, reply) in await client.GatherAsync(index, operation, asked, cancellationToken))
+        foreach (var (node, reply) in await client.GatherAsync(index, operation, asked, HasVerdictOnSource, cancellationToken))
         {
             if (reply.Problem is { } problem)
             {
@@ -196,7 +196,10 @@ internal sealed class VerificationRun(
                 continue;
             }
 
-            Add(result);
+            if (!plan.IgnoresLost || tally.Reference is not null)
+            {
+                Add(result);
+            }
         }
 
         return suspects;
@@ -210,6 +213,22 @@ internal sealed class VerificationRun(
                 ),
                 plan.Kept
             );
+    }
+
+    /// <summary>
+    /// Whether a majority has settled the <see cref="VerificationPlan.Source"/>, so that a frozen node need not delay it.
+    /// </summary>
+    private bool HasVerdictOnSource(Dictionary<NodeId, ComparisonReply> replies)
+    {
+        if (plan.Source is not { } source || replies.GetValueOrDefault(source)?.Stage != ComparisonStage.Done)
+        {
+            return false;
+        }
+
+        var reports = replies
+            .Where(reply => reply.Value.Stage == ComparisonStage.Done)
+            .ToDictionary(reply => reply.Key, reply => VerificationCodec.DecodeReports(reply.Value.Reports.Span)[0]);
+        return new ComparisonTally(members(), reports).Healthy.Count > 0;
     }
 
     /// <summary>Finds the tables and rows that differ, as far as the nodes tell before the token is cancelled.</summary>

@@ -19,6 +19,11 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     private const long BackoffMinMs = 5000;
     private const long BackoffMaxMs = 600_000;
 
+    /// <summary>The pauses between the comparisons of a file that differs from another one, while none has a verdict.</summary>
+    private const long RepetitionMinMs = 1000;
+
+    private const long RepetitionMaxMs = 30_000;
+
     /// <summary>Clients can raise a suspicion at will. After each comparison for one, the next waits this many times as long.</summary>
     private const int SuspicionPauseFactor = 20;
 
@@ -32,6 +37,9 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     // Databases that differed on any node. They must be compared again, although they may not change.
     private readonly HashSet<string> _differing = [];
     private readonly HashSet<string> _suspects = [];
+
+    // When the databases with a known difference are examined next, and the pause after that.
+    private readonly Dictionary<string, (long AtMs, long PauseMs)> _repetitions = [];
     private long? _examiningSinceMs;
     private long _examineAtMs = startMs;
 
@@ -116,9 +124,44 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         return name;
     }
 
-    /// <summary>The examination has ended, with or without a result.</summary>
-    public void Examined(long nowMs) =>
-        (_examineAtMs, _examiningSinceMs) = (nowMs + (SuspicionPauseFactor * (nowMs - _examiningSinceMs!.Value)), null);
+    /// <summary>
+    /// The database with a known difference to examine now, or null. <see cref="Examined"/> must follow. The first examination has no
+    /// delay, because the writers of that database wait for it.
+    /// </summary>
+    /// <param name="contradicted">All databases that have a <see cref="FileHealth.DifferenceAt"/>.</param>
+    /// <param name="nowMs">The time.</param>
+    public string? TakeContradicted(IReadOnlyList<string> contradicted, long nowMs)
+    {
+        foreach (var ended in _repetitions.Keys.Except(contradicted).ToList())
+        {
+            _repetitions.Remove(ended);
+        }
+
+        foreach (var name in contradicted)
+        {
+            _repetitions.TryAdd(name, (nowMs, RepetitionMinMs));
+        }
+
+        var first = contradicted.MinBy(name => _repetitions[name].AtMs);
+        if (first is null || _examiningSinceMs is not null || nowMs < _repetitions[first].AtMs)
+        {
+            return null;
+        }
+
+        _examiningSinceMs = nowMs;
+        return first;
+    }
+
+    /// <summary>The examination of a database has ended, with or without a result.</summary>
+    public void Examined(string database, long nowMs)
+    {
+        var durationMs = nowMs - _examiningSinceMs!.Value;
+        (_examineAtMs, _examiningSinceMs) = (nowMs + (SuspicionPauseFactor * durationMs), null);
+        if (_repetitions.TryGetValue(database, out var last))
+        {
+            _repetitions[database] = (nowMs + last.PauseMs + durationMs, Math.Min(2 * last.PauseMs, RepetitionMaxMs));
+        }
+    }
 
     /// <summary>A database was replaced with a copy, which is not confirmed. <see cref="Demand"/> must follow.</summary>
     public void Replaced(string database)

@@ -48,7 +48,7 @@ internal sealed partial class LogArchiving : IDisposable
             options,
             self,
             storage,
-            () => position.Applied,
+            () => position.AppliedOf(lane: null),
             () => storage.ClusterId ?? Guid.Empty,
             replayed.OverruledAt,
             index => databases.FingerprintAt(index.Value),

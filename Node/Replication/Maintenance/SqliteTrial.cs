@@ -23,7 +23,7 @@ internal sealed class SqliteTrial(NodeFolder folder, DatabaseSet databases, Cont
         try
         {
             RecomputeReport report = new();
-            foreach (var name in databases.Names)
+            foreach (var name in databases.Names.Except(databases.Missing.All.Keys))
             {
                 using var content = await pinner.PinAsync(name, LogIndex.Zero, CancellationToken.None);
                 if (content is { Names.Count: 1 })

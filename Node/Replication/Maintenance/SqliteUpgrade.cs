@@ -13,6 +13,7 @@ namespace DistDb.Node.Replication.Maintenance;
 /// Changes the cluster to a newer SQLite once all members have it. Until then, upgraded nodes execute the log with the one that the cluster
 /// uses (docs/adr/0024).
 /// </summary>
+/// <param name="mayBeAtPeer">Returns whether another node may have a good file of a database.</param>
 internal sealed partial class SqliteUpgrade(
     IReadOnlyList<SqliteLibrary> libraries,
     DatabaseSet databases,
@@ -20,6 +21,7 @@ internal sealed partial class SqliteUpgrade(
     RaftLoop raft,
     WriteService writer,
     HealthMonitor health,
+    Func<string, bool> mayBeAtPeer,
     MemberDirectory directory,
     TimeProvider time,
     ILogger logger
@@ -50,7 +52,9 @@ internal sealed partial class SqliteUpgrade(
             newest == databases.Library
             || !raft.Leadership.IsLeader
             || !isReady
-            || !health.IsTrusted(null)
+            // The trial needs each database. One that no node has must not block the change, because its restore waits for that.
+            || health.Contested.Count > 0
+            || databases.Missing.All.Keys.Any(mayBeAtPeer)
             || !_change.IsCompleted
             || time.GetTickMs() - _triedAtMs < TriedAgainMs
             || !directory.AllPeersHaveSqlite(newest.Fingerprint)

@@ -36,7 +36,8 @@ internal sealed class ReadBarrier(
     private static readonly TimeSpan _copyWaitMax = TimeSpan.FromSeconds(1);
 
     /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
-    /// <param name="database">The database that is read; null for all. Entries of other databases do not delay the read.</param>
+    /// <param name="database">The database that is read; null for all, whose health the caller must check one by one. Entries of other
+    /// databases do not delay the read.</param>
     /// <returns>Null, or why the read is not possible.</returns>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public async ValueTask<Failure?> WaitAsync(
@@ -63,7 +64,8 @@ internal sealed class ReadBarrier(
         var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
         var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
         deadline = isStrong || minIndex > acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
-        if (isStrong && !health.IsTrusted(database) && await WaitUntilTrustedAsync(database, deadline, cancellationToken) is { } untrusted)
+        var file = database ?? DatabaseName.Cluster;
+        if (isStrong && !health.IsTrusted(file) && await WaitUntilTrustedAsync(file, deadline, cancellationToken) is { } untrusted)
         {
             return untrusted;
         }
@@ -93,7 +95,7 @@ internal sealed class ReadBarrier(
             await WaitForCopyAsync(database, deadline.Earlier(time.DeadlineAfter(_copyWaitMax)), cancellationToken);
         }
 
-        return availability.Refusal(database);
+        return availability.Refusal(database ?? DatabaseName.Cluster);
     }
 
     /// <summary>Waits until this node has applied all committed entries, even if it serves no clients.</summary>
@@ -164,8 +166,8 @@ internal sealed class ReadBarrier(
                 : !health.CanServe(database) ? availability.Unavailable(database)
                 : new(
                     FailureCode.NoQuorum,
-                    health.FindFailing(database, file => !file.IsDisputed) is not null
-                        ? "Nodes disagree about the result of a log entry, and no majority confirmed this node's "
+                    health.FindFailing(database, file => !file.IsDisputed && file.DifferenceAt is null) is not null
+                        ? "Nodes disagree about the content of this database, and no majority confirmed this node's "
                             + "result in time; see \"repair\" in GET /status of the other nodes. Use consistency "
                             + "\"local\" to read this node's data."
                         : "A verification found that this node's data differs from the majority's; see \"verification\" in GET /status. "

@@ -30,6 +30,7 @@ internal sealed class NodeMonitor(
             Verification = replica.Verifier.Last,
             VerificationProgress = replica.Verifier.Progress,
             Repair = replica.RepairReporter.View,
+            LastDivergence = replica.Divergences.Last,
             HasUnconfirmedCopies = replica.Copies.HasUnconfirmed,
             ArchivedIndex = replica.Archiver?.StoredIndex,
             Archive = replica.Archiver?.View,

@@ -16,6 +16,7 @@ internal sealed class NodeReadiness(
     RepairReporter repair,
     PeerReports reports,
     LeaderPreference preference,
+    MemberHoldings holdings,
     ReplicaProgress progress,
     RoundTrips trips,
     NodeAvailability availability
@@ -36,12 +37,18 @@ internal sealed class NodeReadiness(
         && !availability.AwaitsVote
         && trips.AreInTime;
 
+    /// <summary>Whether no other voter has fewer suspect files, so that a backup of this node has the fewest gaps.</summary>
+    public bool HasBestFiles => !preference.HasMoreTrouble;
+
+    /// <summary>Whether this node has been away or is new, and still lacks databases that the others have.</summary>
+    public bool IsCatchingUp => holdings.AwaitsCopies && !HasBestFiles;
+
     /// <summary>
-    /// Whether clients should use another node because of this one's files. Not if the others are as badly off and some database works: a
-    /// load balancer would then take all databases away because of one.
+    /// Whether clients should use another node because of this one's files. One bad database is no reason while another one works: a load
+    /// balancer would take the node away from all tenants, and one tenant's non-deterministic writes can affect most nodes at once.
     /// </summary>
     private bool IsSuspect =>
-        preference.HasMoreTrouble || !health.IsTrusted(DatabaseName.Cluster) || (health.Trouble > 0 && !databases.Names.Any(IsUsable));
+        IsCatchingUp || !health.IsTrusted(DatabaseName.Cluster) || (health.Trouble > 0 && !databases.Names.Any(IsUsable));
 
     /// <summary>Whether another node leads and does not execute writes.</summary>
     private bool IsLeaderSuspect => raft.Leadership.Leader is { } leader && reports.IsSuspect(leader);

@@ -52,6 +52,9 @@ internal sealed record NodeView
     /// <summary>The replacement of the node's files, or the pending decisions about them; null if there are none.</summary>
     public required RepairStatus? Repair { get; init; }
 
+    /// <inheritdoc cref="DivergenceHandler.Last"/>
+    public Divergence? LastDivergence { get; init; }
+
     /// <inheritdoc cref="CopyRecords.HasUnconfirmed"/>
     public required bool HasUnconfirmedCopies { get; init; }
 

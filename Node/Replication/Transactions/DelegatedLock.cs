@@ -44,7 +44,7 @@ internal sealed class DelegatedLock(TransactionStart start, LockGrant grant, Mem
     public LogIndex Position => grant.Position;
 
     /// <summary>Only the lane changes it. It may have one statement more than the client has seen.</summary>
-    public TransactionJournal Content { get; } = TransactionExecutor.NewJournal(start, grant.Context);
+    public TransactionJournal Content { get; } = TransactionExecutor.NewJournal(start, grant.Context, isOnOrigin: true);
 
     /// <summary>Cancelled once this node may execute no more of its statements.</summary>
     public CancellationToken Interruption => _interruption.Token;

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Collections.Concurrent;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
@@ -26,7 +25,7 @@ internal sealed class DelegatedLocks(
     RaftLoop raft,
     ReplicaPosition position,
     HealthMonitor health,
-    ReplicaVerifier verifier,
+    RepairCoordinator repair,
     TransactionLimits limits,
     NodeRuntime runtime
 )
@@ -50,12 +49,6 @@ internal sealed class DelegatedLocks(
     /// How long this node requests no lock of a database after a wrong result, so that the client's next attempt succeeds.
     /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
-
-    /// <summary>Parts of the names that show a file or a connection, such as root pages, which differ between sound replicas.</summary>
-    private static readonly SearchValues<string> _namesOfFile = SearchValues.Create(
-        ["sqlite_", "pragma_", "dbstat", InternalSchema.Prefix],
-        StringComparison.OrdinalIgnoreCase
-    );
 
     private readonly ConcurrentDictionary<string, Deadline> _paused = [];
 
@@ -145,8 +138,7 @@ internal sealed class DelegatedLocks(
     }
 
     /// <summary>The leader has the statements of a delegated lock, or its transaction has ended.</summary>
-    /// <param name="failure">Why the transaction has ended, or null.</param>
-    public void End(DelegatedLock delegated, Failure? failure)
+    public void End(DelegatedLock delegated)
     {
         // After a return, the savepoint may already be that of the next transaction.
         var wasReturned = delegated.Interruption.IsCancellationRequested;
@@ -155,12 +147,13 @@ internal sealed class DelegatedLocks(
         {
             Abandon(delegated);
         }
+    }
 
-        if (failure?.Detail == TransactionJournal.Differs.Detail)
-        {
-            _paused[delegated.Start.Database] = runtime.Time.DeadlineAfter(_pause);
-            verifier.Suspect(delegated.Start.Database);
-        }
+    /// <summary>The leader has found another result than this node gave a client. Either file may be the wrong one.</summary>
+    public void OnDifference(string database)
+    {
+        _paused[database] = runtime.Time.DeadlineAfter(_pause);
+        repair.Contradict(database, position.Dispatched);
     }
 
     /// <summary>Executes the waiting requests of a database, and undoes those of a lock that has ended. Needs its lane.</summary>
@@ -204,7 +197,7 @@ internal sealed class DelegatedLocks(
     /// </summary>
     private static bool IsAboutRows(string sql) =>
         new StatementShape(sql) is { ChangesRows: true } or { Verb: "SELECT" or "VALUES" } or { Control: not null }
-        && !sql.AsSpan().ContainsAny(_namesOfFile);
+        && !SeenResult.MayShowFile(sql);
 
     /// <summary>
     /// The leader's notice of a lost lock can be late or lost, and other clients' writes, a restore or a drop arrive meanwhile. Each of

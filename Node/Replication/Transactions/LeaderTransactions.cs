@@ -48,6 +48,14 @@ internal sealed class LeaderTransactions(
     private List<Action>? _afterwards;
     private Term? _term;
 
+    /// <summary>This node.</summary>
+    public required NodeId Self { get; init; }
+
+    /// <summary>
+    /// Called with a database in which a statement had another result than on its client's node, before the client is told.
+    /// </summary>
+    public required Action<string> OnDifference { get; init; }
+
     /// <summary>The state of a node.</summary>
     public required Func<NodeId, OriginState> OriginOf { get; init; }
 
@@ -372,6 +380,12 @@ internal sealed class LeaderTransactions(
 
     private void NoteFailure(LeaderTransaction transaction, Failure? failure)
     {
+        if (TransactionJournal.IsDifference(failure))
+        {
+            // The client will run the transaction again, on this node. If this file is the wrong one, all nodes would then store its value.
+            (_afterwards ??= []).Add(() => OnDifference(transaction.Start.Database));
+        }
+
         if (failure?.Code != FailureCode.Busy)
         {
             return;
@@ -614,7 +628,7 @@ internal sealed class LeaderTransactions(
     {
         var context = new TransactionContext(transaction.Id, NextTimeMs(), runtime.NextRandom());
         transaction.BegunAt = runtime.Time.GetTimestamp();
-        return transaction.Content = TransactionExecutor.NewJournal(transaction.Start, context);
+        return transaction.Content = TransactionExecutor.NewJournal(transaction.Start, context, isOnOrigin: transaction.Origin == Self);
     }
 
     private TimeSpan DurationOf(TransactionStart start) =>

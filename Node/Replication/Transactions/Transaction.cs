@@ -146,6 +146,9 @@ internal sealed class Transaction(
     /// <summary>The memory that it keeps on this node, in bytes.</summary>
     internal long MemoryBytes => _memory.Bytes + ((_place as WithDelegatedLock)?.Lock.MemoryBytes ?? 0);
 
+    /// <summary>How much later the leader may respond to the first write, because it repeats the reads from the snapshot.</summary>
+    private TimeSpan ReadCheckTime => _basis is null ? TimeSpan.Zero : CommitTimeFactor * _readTime;
+
     /// <summary>
     /// Begins the transaction: waits for the write lock or takes a snapshot. A deferred transaction takes it at its first statement.
     /// </summary>
@@ -540,7 +543,12 @@ internal sealed class Transaction(
             _memory.Dispose();
         }
 
-        Release(left, failure: null);
+        Release(left);
+        if (to is RolledBack { Reason: var reason } && TransactionJournal.IsDifference(reason))
+        {
+            delegatedLocks.OnDifference(options.Database);
+        }
+
         if (to is not Committed && left is OnLeader leader)
         {
             // This releases the write lock at once. It cannot undo a commit that the leader has already proposed.
@@ -552,9 +560,8 @@ internal sealed class Transaction(
     }
 
     /// <summary>Changes the place, and releases the resources of the previous one.</summary>
-    /// <param name="failure">The leader's error for the request or commit that has returned the write lock, or null.</param>
     /// <returns>False if another thread has ended the transaction. The resources of the new place are then released instead.</returns>
-    private bool Relocate(TransactionPlace to, Failure? failure = null)
+    private bool Relocate(TransactionPlace to)
     {
         var (left, isMoved) = (to, false);
         lock (_lock)
@@ -566,11 +573,11 @@ internal sealed class Transaction(
             }
         }
 
-        Release(left, failure);
+        Release(left);
         return isMoved;
     }
 
-    private void Release(TransactionPlace place, Failure? failure)
+    private void Release(TransactionPlace place)
     {
         if (place is OnSnapshot(var snapshot, var lease))
         {
@@ -579,7 +586,7 @@ internal sealed class Transaction(
         }
         else if (place is WithDelegatedLock { Lock: var held })
         {
-            delegatedLocks.End(held, failure);
+            delegatedLocks.End(held);
         }
     }
 
@@ -598,9 +605,9 @@ internal sealed class Transaction(
 
         // The leader compares the results, executes the statements again, and also records their changes.
         limit += options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
-        limit += commit.Delegated?.CheckTime ?? TimeSpan.Zero;
+        limit += commit.Delegated?.CheckTime + ReadCheckTime ?? TimeSpan.Zero;
         var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
-        Relocate(_place.WithoutResources(), (result as WriteResult.NotDone)?.Failure);
+        Relocate(_place.WithoutResources());
 
         // The advice of these errors is meant for a write that can be sent again.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
@@ -763,6 +770,14 @@ internal sealed class Transaction(
                         break;
                 }
 
+                if (request is { Start: not null, Statement: not null } or { Delegated: not null })
+                {
+                    request = request with
+                    {
+                        RemainingMs = (int)Math.Min(request.RemainingMs + ReadCheckTime.TotalMilliseconds, int.MaxValue),
+                    };
+                }
+
                 if (IsOver)
                 {
                     // Its delegated lock has ended with it, so the leader would execute this statement without the earlier ones.
@@ -786,8 +801,7 @@ internal sealed class Transaction(
 
                 var delegatedLock = reply?.Grant is { } grant ? delegatedLocks.Begin(start!, grant) : null;
                 Relocate(
-                    delegatedLock is null ? new OnLeader(leader, term, number) : new WithDelegatedLock(leader, term, number, delegatedLock),
-                    reply?.Failure
+                    delegatedLock is null ? new OnLeader(leader, term, number) : new WithDelegatedLock(leader, term, number, delegatedLock)
                 );
                 if (delegatedLock is not null && statement is not null)
                 {

@@ -29,9 +29,10 @@ internal sealed class TransactionExecutor(
         );
 
     /// <summary>The journal of a transaction that has at most read from a snapshot so far.</summary>
-    public static TransactionJournal NewJournal(TransactionStart start, TransactionContext context)
+    /// <param name="isOnOrigin">Whether this is the client's node, which has answered those reads.</param>
+    public static TransactionJournal NewJournal(TransactionStart start, TransactionContext context, bool isOnOrigin)
     {
-        var content = new TransactionJournal(context, start.Rules) { BasisIndex = start.BasisIndex };
+        var content = new TransactionJournal(context, start.Rules) { BasisIndex = start.BasisIndex, IsBasisLocal = isOnOrigin };
         foreach (var read in start.Reads)
         {
             content.AddRead(read);

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
@@ -5,6 +6,7 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 
@@ -20,15 +22,22 @@ internal sealed class DatabaseBackups(
     AppliedState applied,
     Authority authority,
     NodeAvailability availability,
+    HealthMonitor health,
+    SourceConfirmation sources,
     Func<string, LogIndex> copyIndexOf,
     NodeRuntime runtime
 )
 {
+    /// <summary>Returns whether this node still lacks databases that the others have. Its backup of all would consist of gaps.</summary>
+    public required Func<bool> IsCatchingUp { get; init; }
+
     /// <summary>Copies databases as of one log entry into separate files. Other requests are not blocked.</summary>
     /// <param name="name">A database, which need not exist; null for all except the query history, which belongs to its cluster.
     /// The folder then also gets the <see cref="TokenFile"/>.</param>
     /// <param name="isStrong">Whether they must have all acknowledged writes, which needs a majority; otherwise this node's.</param>
     /// <param name="cancellationToken">Cancels the operation between two databases.</param>
+    /// <param name="gaps">Receives the databases that are left out because this node's file is suspect or missing. If it is null, such a
+    /// database fails the whole backup.</param>
     /// <returns>The backups, sorted by name; or the reason for the failure.</returns>
     /// <exception cref="StorageFailedException">The disk failed, or is full.</exception>
     /// <exception cref="IOException">The disk failed, or is full.</exception>
@@ -36,35 +45,42 @@ internal sealed class DatabaseBackups(
         string? name,
         bool isStrong,
         string folder,
+        CancellationToken cancellationToken,
+        List<string>? gaps = null
+    )
+    {
+        var (snapshot, failure) = await TakeSnapshotAsync(name, isStrong, cancellationToken);
+        using var _ = snapshot;
+        return snapshot is null ? ([], failure) : await WriteAsync(snapshot, name, folder, gaps, cancellationToken);
+    }
+
+    /// <summary>Backs up a database that is about to become the content of another one, if a majority confirms this node's file.</summary>
+    /// <inheritdoc cref="BackUpAsync"/>
+    public async Task<(IReadOnlyList<BackupDescription> Databases, Failure? Failure)> BackUpTemplateAsync(
+        string name,
+        string folder,
         CancellationToken cancellationToken
     )
     {
-        var (snapshot, failure) = await PinAsync(name, isStrong, cancellationToken);
+        var (snapshot, failure) = await TakeSnapshotAsync(name, isStrong: true, cancellationToken);
         using var _ = snapshot;
-        try
+        if (snapshot is not { Databases: [var version] })
         {
-            return snapshot is null ? ([], failure) : (await runtime.Run(WriteAll, cancellationToken), null);
-        }
-        catch (DatabaseTamperedException)
-        {
-            // The next write finds the damage too, and starts the repair.
-            return ([], availability.Unavailable(name));
+            return ([], failure);
         }
 
-        List<BackupDescription> WriteAll()
+        UInt128 hash = 0;
+        snapshot.Copied = path => hash = HashOf(path);
+        (var made, failure) = await WriteAsync(snapshot, name, folder, gaps: null, cancellationToken);
+        failure ??= await sources.ConfirmAsync(name, version.Backup.Index, version.CopyIndex, hash, cancellationToken);
+        return failure is null ? (made, null) : ([], failure);
+
+        static UInt128 HashOf(string path)
         {
-            databases.RequireRoomToCopy(name, isRewritten: true);
-            foreach (var database in snapshot.Databases)
-            {
-                snapshot.Write(database, folder, cancellationToken);
-            }
-
-            if (name is null)
-            {
-                TokenFile.Write(folder, snapshot.Tokens);
-            }
-
-            return [.. snapshot.Databases.Select(database => database.Backup)];
+            using var file = File.OpenRead(path);
+            var hasher = new XxHash128();
+            hasher.Append(file);
+            return hasher.GetCurrentHashAsUInt128();
         }
     }
 
@@ -75,9 +91,62 @@ internal sealed class DatabaseBackups(
         string? name,
         bool isStrong,
         CancellationToken cancellationToken
+    ) => await TakeSnapshotAsync(name, isStrong, cancellationToken);
+
+    /// <summary>The current <see cref="DatabaseVersion.CopyIndex"/> of a database.</summary>
+    public long CopyIndexOf(string database) => copyIndexOf(database).Value;
+
+    private async Task<(IReadOnlyList<BackupDescription> Databases, Failure? Failure)> WriteAsync(
+        Snapshot snapshot,
+        string? name,
+        string folder,
+        List<string>? gaps,
+        CancellationToken cancellationToken
     )
     {
-        if (availability.Refusal(name) is { } refusal)
+        var sound = snapshot.Databases.Where(database => database.Problem is null).ToList();
+        var failed = snapshot.Databases.Except(sound).ToList();
+        if (failed is [var first, ..] && (gaps is null || sound.Count == 0))
+        {
+            var advice = name is null && sound.Count > 0 ? "or add ?partial=true to get the other databases" : "or try again in a moment";
+            return ([], new(FailureCode.Repairing, $"{first.Problem} No backup was made; use another node, {advice}."));
+        }
+
+        failed.ForEach(snapshot.Skip);
+        gaps?.AddRange(failed.Select(database => database.Name));
+        try
+        {
+            await runtime.Run(WriteAll, cancellationToken);
+            return ([.. sound.Select(database => database.Backup)], null);
+        }
+        catch (DatabaseTamperedException)
+        {
+            // The next write finds the damage too, and starts the repair.
+            return ([], availability.Unavailable(name));
+        }
+
+        void WriteAll()
+        {
+            databases.RequireRoomToCopy(name, isRewritten: true);
+            sound.ForEach(database => snapshot.Write(database, folder, cancellationToken));
+            if (name is null)
+            {
+                // After a restore, the name of a database that was left out is free for another tenant.
+                TokenFile.Write(folder, snapshot.Tokens.Without([.. failed.Select(database => database.Name)]));
+            }
+        }
+    }
+
+    private async Task<(Snapshot? Snapshot, Failure? Failure)> TakeSnapshotAsync(
+        string? name,
+        bool isStrong,
+        CancellationToken cancellationToken
+    )
+    {
+        if (
+            (name is null && IsCatchingUp() ? availability.Unavailable(null) : availability.Refusal(name ?? DatabaseName.Cluster)) is
+            { } refusal
+        )
         {
             return (null, refusal);
         }
@@ -128,12 +197,20 @@ internal sealed class DatabaseBackups(
             databases.CreationOf(database) ?? long.MaxValue,
             content.Positions[database],
             copyIndexes.GetValueOrDefault(database)
-        ));
+        )
+        {
+            Problem =
+                content.Unreached.Contains(database) || !(isStrong ? health.IsTrusted(database) : health.CanServe(database))
+                    ? DescribeProblem(database)
+                    : null,
+        });
         return (new Snapshot(content, [.. versions], rules!, databases.Extensions) { UploadIndex = uploadIndex }, null);
     }
 
-    /// <summary>The current <see cref="DatabaseVersion.CopyIndex"/> of a database.</summary>
-    public long CopyIndexOf(string database) => copyIndexOf(database).Value;
+    private string DescribeProblem(string database) =>
+        health.Of(database).IsBeingReplaced
+            ? $"This node has no good copy of the database \"{database}\"."
+            : $"The nodes disagree about the content of the database \"{database}\".";
 
     private sealed class Snapshot(PinnedDatabases content, List<DatabaseVersion> versions, WriteRules rules, SqliteExtensions extensions)
         : IBackupSnapshot
@@ -145,6 +222,9 @@ internal sealed class DatabaseBackups(
 
         public long? UploadIndex { get; init; }
 
+        /// <summary>Called with the path of each database's copy, page by page, before it is turned into a backup; or null.</summary>
+        public Action<string>? Copied { get; set; }
+
         public void Skip(DatabaseVersion database) => content.Release(database.Name);
 
         public string Write(DatabaseVersion database, string folder, CancellationToken cancellation)
@@ -152,7 +232,13 @@ internal sealed class DatabaseBackups(
             var path = DatabaseFile.PathIn(folder, database.Name);
             try
             {
+                if (database.Problem is { } problem)
+                {
+                    throw new IOException(problem);
+                }
+
                 content.Copy(database.Name, CopyOf, cancellation);
+                Copied?.Invoke(CopyOf(database.Name));
                 BackupFile.Write(CopyOf(database.Name), path, database.Backup, extensions, cancellation);
                 return path;
             }

@@ -5,6 +5,7 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
@@ -25,6 +26,7 @@ internal sealed class DatabaseMoves(
     WriteService writer,
     TransactionRegistry transactions,
     DatabaseLoader loader,
+    SourceConfirmation sources,
     NodeRuntime runtime
 )
 {
@@ -120,7 +122,12 @@ internal sealed class DatabaseMoves(
         databases.RequireRoomToCopy(name, isRewritten: true);
         var tokens = (applied.Rules.Tokens ?? TokenSet.Empty).OnlyFor(name).Select(token => token.ToArriving());
         var arrival = new Arrival(id, applied.ClusterId, [.. tokens], [.. applied.SavedQueries.Where(query => query.Database == name)]);
-        return await ReadContentAsync(name, index, Write, cancellationToken);
+
+        // The source deletes all its replicas afterwards. The content is frozen, so it can be compared while it is copied.
+        var confirming = sources.ConfirmAsync(name, index.Value, sources.CopyIndexOf(name), hash: null, cancellationToken);
+        var writing = ReadContentAsync(name, index, Write, cancellationToken);
+        await Task.WhenAll(confirming, writing);
+        return await confirming ?? await writing;
 
         Failure? Write(PinnedDatabases content, IReadOnlyList<string> digests)
         {

@@ -11,6 +11,9 @@ namespace DistDb.Node.Replication.Transfers;
 internal sealed record DatabaseVersion(BackupDescription Backup, long Creation, long Position, long CopyIndex)
 {
     public string Name => Backup.Database;
+
+    /// <summary>Why this node's file must not be backed up, as a sentence; null if it may.</summary>
+    public string? Problem { get; init; }
 }
 
 /// <summary>Databases as of one log entry, whose backups are written one at a time. Not thread safe.</summary>

@@ -103,7 +103,7 @@ internal sealed class TemplateCopies(
         try
         {
             Directory.CreateDirectory(own);
-            var (made, failure) = await backups.BackUpAsync(template, isStrong: true, own, inTime.Token);
+            var (made, failure) = await backups.BackUpTemplateAsync(template, own, inTime.Token);
             if (applied.Rules.Moves.GetValueOrDefault(template) is { State: MoveState.Moved or MoveState.Arriving })
             {
                 // Its file here may be outdated. Not FailureCode.Moved: a client would take that for the database of its connection.

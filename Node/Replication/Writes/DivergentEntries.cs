@@ -8,7 +8,7 @@ namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
 /// Handles an entry whose effect on this node differs from the one that the leader recorded: stops its lane, and applies it anyway if the
-/// voters agree with this node. All workers use it at once.
+/// vote ends with a <see cref="Ruling"/>. All workers use it at once.
 /// </summary>
 internal sealed class DivergentEntries(
     NodeId self,
@@ -32,7 +32,12 @@ internal sealed class DivergentEntries(
         }
 
         var (name, now) = (worker.Step!.Scope!.Lane, time.GetUtcNow());
-        handler.OnDiffered(new(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name));
+        handler.OnDiffered(
+            new(new(e.Entry), e.Effect, e.Message, now, IsOfCommit: e.CommitFailure is not null, name)
+            {
+                MayBeNonDeterministic = e.MayBeNonDeterministic,
+            }
+        );
     }
 
     /// <summary>
@@ -60,17 +65,33 @@ internal sealed class DivergentEntries(
         handler.OnDiffered(new(index, effect, reason, time.GetUtcNow(), IsOfCommit: false, name) { IsOfBug = true });
     }
 
-    /// <summary>A majority sees the same effect as this node, so the entry is applied with it. This is never interrupted.</summary>
-    public void Overrule(Worker worker, LaneEntry next)
+    /// <summary>Applies an entry with the effect that it has on this node. This is never interrupted.</summary>
+    public void Overrule(Worker worker, LaneEntry next, Ruling ruling)
     {
-        var divergence = health.Of(next.Scope.Lane).Divergence!;
+        var divergence = health.Of(next.Scope.Lane).Divergence;
         var batch = (WriteBatch)entries.Read(next.Index).ReadCommand()!;
-        databases.RecordOverruled(next.Index.Value, divergence.Effect);
-        replayed.Overrule(divergence);
-        List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
-        foreach (var (id, outcome) in Apply(EntryContext.Of(next.Index.Value, batch), batch))
+
+        // If only a non-deterministic value has changed, a transaction that may be acknowledged must not be left out. The result is then
+        // not what other nodes with the same effect would get, so it has a digest that equals none of theirs.
+        var keepsTransactions = ruling != Ruling.Majority && divergence is { MayBeNonDeterministic: true };
+        divergence = keepsTransactions ? divergence! with { Effect = EffectDigest.OfOwnResult(self.Value) } : divergence;
+        if (ruling == Ruling.Undecided)
         {
-            if (outcome is WriteOutcome.Succeeded { Results: var results })
+            handler.OnUndecided(next.Scope.Lane, next.Index, divergence);
+        }
+        else
+        {
+            Record(divergence!);
+        }
+
+        List<(WriteId, IReadOnlyList<StatementResult>)> own = [];
+        foreach (var (id, outcome) in Apply(EntryContext.Of(next.Index.Value, batch), new(batch, keepsTransactions), batch))
+        {
+            if (ruling == Ruling.Undecided)
+            {
+                pending.Skipped(id, next.Index);
+            }
+            else if (outcome is WriteOutcome.Succeeded { Results: var results })
             {
                 own.Add((id, results));
             }
@@ -84,26 +105,43 @@ internal sealed class DivergentEntries(
         applied.Count(batch.Writes.Count);
         scheduler.Opened(worker, overruled);
         scheduler.Applied(worker, overruled);
-        handler.OnOverruled(divergence);
+        if (ruling != Ruling.Undecided)
+        {
+            handler.OnOverruled(divergence!, ruling);
+        }
     }
 
     /// <summary>
-    /// Ends a tie in favor of the recorded effect. The other nodes learn that only once it is on disk: each loses its vote with its file,
-    /// so the tie could not be found again after a restart.
+    /// Ends a vote in favor of the effect with which this node has applied an entry. The other nodes learn that only once it is on disk:
+    /// each loses its vote with its file, so the outcome could not be found again after a restart.
     /// </summary>
-    public void Uphold(LogIndex index)
+    /// <inheritdoc cref="WriteStep.Uphold" path="/param"/>
+    public void Uphold(LogIndex index, Ruling? ruling)
     {
-        databases.RecordUpheld(index.Value);
-        replayed.Uphold(index);
-        handler.LogUpheld(index);
+        if (ruling is null)
+        {
+            databases.RecordUpheld(index.Value);
+            replayed.Uphold(index);
+            handler.LogUpheld(index);
+        }
+        else if (replayed.Divergences.FirstOrDefault(open => open.Index == index && open.IsApplied) is { } divergence)
+        {
+            Record(divergence);
+            handler.OnOverruled(divergence, ruling.Value);
+        }
+    }
+
+    private void Record(Divergence divergence)
+    {
+        databases.RecordOverruled(divergence.Index.Value, divergence.Effect);
+        replayed.Overrule(divergence);
     }
 
     /// <summary>Executes and commits an entry with the effect that it has on this node.</summary>
     /// <returns>The outcomes of writes that clients of this node wait for.</returns>
-    private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, WriteBatch batch)
+    private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, OverruledEntry entry, WriteBatch batch)
     {
         var writes = batch.Writes;
-        var entry = new OverruledEntry(batch);
         var isAwaited = new bool[writes.Count];
         while (true)
         {

@@ -78,7 +78,15 @@ internal sealed partial class EntryApplier(
         {
             // This node must vote for a result that it can repeat. Otherwise it could win the vote, and then commit another one.
             LogRepeating(e.Message);
-            Replay(worker, [entries[0]], resetsConnection: true);
+            try
+            {
+                Replay(worker, [entries[0]], resetsConnection: true);
+            }
+            catch (ReplayMismatchException again)
+            {
+                again.MayBeNonDeterministic |= again.Effect != e.Effect;
+                throw;
+            }
         }
     }
 
@@ -289,7 +297,7 @@ internal sealed partial class EntryApplier(
         if ((run.Transaction ??= databases.Begin(run.Scope.Lane, context)) is not { } transaction)
         {
             databases.SkipOperation(batch?.Writes is [var only] ? only.Command.Operation : null, run.Scope, context);
-            foreach (var write in databases.Missing.Skips(run.Scope.Lane) ? batch!.Writes : [])
+            foreach (var write in run.Scope.Lane == DatabaseName.Cluster ? [] : batch!.Writes)
             {
                 pending.Skipped(write.Command.Id, entry.Index);
             }

@@ -72,7 +72,7 @@ internal sealed class WriteScheduler
     private ReceivedSnapshot? _snapshot;
     private bool _isSnapshotVoid;
     private RepairRequest? _repair;
-    private LogIndex? _upheld;
+    private WriteStep.Uphold? _upheld;
 
     // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
     private readonly List<EntryScope> _claims = [];
@@ -107,17 +107,18 @@ internal sealed class WriteScheduler
         _applyPacer = new(position, () => pending.Count > 0, time);
         _historyAt = time.DeadlineAfter(TimeSpan.Zero);
         position.Waiting += Reconsider;
-        health.Changed += Reconsider;
+        health.Changed += OnHealthChanged;
     }
 
-    /// <summary>The number of committed entries that are not applied, without those that wait for a long write.</summary>
+    /// <summary>The number of committed entries that are not applied, without those that wait for a long write or for a vote.</summary>
     public long Lag
     {
         get
         {
             lock (_lock)
             {
-                return _committed - _lanes.Dispatched + _lanes.All.Where(lane => !IsSlow(lane)).Sum(lane => lane.Backlog.Count);
+                var active = _lanes.All.Where(lane => !IsSlow(lane) && (lane == _lanes.Cluster || !IsStopped(lane)));
+                return _committed - _lanes.Dispatched + active.Sum(lane => lane.Backlog.Count);
             }
         }
     }
@@ -256,12 +257,15 @@ internal sealed class WriteScheduler
         _isSnapshotVoid = _snapshot is { IsOfCluster: false } snapshot && snapshot.Index > _committed;
     }
 
-    /// <summary>Whether an operation waits for a lane, which waits for the voters' decision.</summary>
+    /// <summary>Whether an operation waits for a lane, which waits for the voters' decision or for the copy that follows it.</summary>
     public bool BlocksOperation(string name)
     {
         lock (_lock)
         {
-            return _lanes.Find(name) is { HasDiverged: true } lane && lane.Backlog.Any(entry => entry.Scope.Lane != name);
+            // A copy cannot be installed before an entry that needs all lanes. A vote can still end.
+            return _lanes.Find(name) is { Backlog.Count: > 0 } lane
+                && IsStopped(lane)
+                && (HasOperation(lane) || (_lanes.HasBarrier && _health.Of(name).IsSuperseded));
         }
     }
 
@@ -284,21 +288,21 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>Applies a divergent entry with the effect that it has on this node. Ignored if no lane is waiting at it.</summary>
-    public void Overrule(LogIndex index)
+    public void Overrule(LogIndex index, Ruling ruling = Ruling.Majority)
     {
         using var held = Enter();
         foreach (var lane in _lanes.All.Where(lane => lane.HasDiverged && lane.Backlog.Peek().Index == index))
         {
-            lane.MayOverrule = true;
+            lane.Ruling = ruling;
             _lanes.Touch(lane);
         }
     }
 
-    /// <summary>Has the recorded effect of an entry win a tie. A later call may displace this one, so the caller repeats it.</summary>
-    public void Uphold(LogIndex index)
+    /// <summary>Has <see cref="WriteStep.Uphold"/> performed. A later call may displace this one, so the caller repeats it.</summary>
+    public void Uphold(LogIndex index, Ruling? ruling = null)
     {
         using var held = Enter();
-        _upheld = _lanes.Cluster.Worker?.Step is WriteStep.Uphold ? null : index;
+        _upheld = _lanes.Cluster.Worker?.Step is WriteStep.Uphold ? null : new(index, ruling);
     }
 
     /// <summary>Has databases release their unused space soon, even if they were not changed.</summary>
@@ -468,7 +472,7 @@ internal sealed class WriteScheduler
             var lane = Held(worker, entry.Scope.Lane);
             Invariant.Check(entry == lane.Open, "only the open entry is applied");
             entry.Apply();
-            (lane.Open, lane.HasDiverged, lane.MayOverrule) = (null, false, false);
+            (lane.Open, lane.HasDiverged, lane.Ruling) = (null, false, null);
             if (entry.Batch is { } batch)
             {
                 lane.Pacer.Committed(batch.Succeeded.Count, lane.WaitingCount, _time.GetElapsedTime(batch.BegunAt));
@@ -494,7 +498,7 @@ internal sealed class WriteScheduler
         using var held = Enter();
         var lane = Held(worker, worker.Step is WriteStep.Overrule(_, var entry) ? entry.Scope.Lane : worker.Step!.Scope!.Lane);
         Discard(lane);
-        (lane.AloneUpTo, lane.MayOverrule) = (index, false);
+        (lane.AloneUpTo, lane.Ruling) = (index, null);
         return lane.HasDiverged = lane.Backlog.Peek().Index == index;
     }
 
@@ -527,7 +531,7 @@ internal sealed class WriteScheduler
         {
             var lane = Held(worker, worker.Step!.Scope!.Lane);
             entry = Discard(lane);
-            (lane.HasDiverged, lane.MayOverrule, lane.PostponedAt) = (false, false, null);
+            (lane.HasDiverged, lane.Ruling, lane.PostponedAt) = (false, null, null);
         }
 
         if (entry is not null)
@@ -615,7 +619,9 @@ internal sealed class WriteScheduler
             {
                 // The copy waits until its lane has passed the copy's entry. A file that is ahead of the log would show clients rows of
                 // entries that this node has not reached, and backups and comparisons could not pin all files at one entry.
-                if (IsFree(name) && _position.AppliedOf(name) >= snapshot.Index)
+                // A superseded file's lane is stopped, and passes its entries right afterwards.
+                var isReplacement = _health.Of(name).IsSuperseded && !(_lanes.Find(name) is { } lane && HasOperation(lane));
+                if (IsFree(name) && (isReplacement ? _lanes.Dispatched : _position.AppliedOf(name)) >= snapshot.Index)
                 {
                     return new WriteStep.InstallOne(snapshot);
                 }
@@ -635,7 +641,7 @@ internal sealed class WriteScheduler
         _discarded.RemoveAll(entry => entry.IsRefused || (entry.Index != LogIndex.Zero && entry.Index <= _lanes.Dispatched));
         if (_upheld is { } upheld && _lanes.Cluster.IsFree && !IsClosing)
         {
-            return new WriteStep.Uphold(upheld);
+            return upheld;
         }
 
         var operation = ChooseOperation();
@@ -705,7 +711,8 @@ internal sealed class WriteScheduler
     private EntryScope WithoutStopped(EntryScope scope, Operation? operation) =>
         ((operation as DropDatabaseOperation)?.Name ?? (operation is LoadDatabaseOperation { IsOfLost: true } load ? load.Name : null))
             is { } name
-        && _lanes.Find(name) is { HasDiverged: true, IsFree: true }
+        && _lanes.Find(name) is { IsFree: true } lane
+        && IsStopped(lane)
             ? scope with
             {
                 Others = [.. scope.Others.Where(other => other != name)],
@@ -809,7 +816,7 @@ internal sealed class WriteScheduler
                 return null;
             }
 
-            isWaiting = lane.MayOverrule;
+            isWaiting = lane.Ruling is not null || _health.Of(lane.Name).IsSuperseded;
             return StepOfBacklog(lane, next);
         }
 
@@ -855,6 +862,12 @@ internal sealed class WriteScheduler
             return null;
         }
 
+        if (_health.Of(lane.Name).IsSuperseded)
+        {
+            // The file must not overtake the copy that is on its way.
+            return null;
+        }
+
         if (!lane.HasDiverged)
         {
             return new WriteStep.Replay(lane.NextEntries());
@@ -863,7 +876,7 @@ internal sealed class WriteScheduler
         // The entry had another effect here than on the leader. Either file may be the wrong one, so the lane waits for the voters. If it
         // went on, it could serve wrong rows; if it discarded its file at once, a faulty leader could destroy every good copy.
         var scope = lane == _lanes.Cluster ? next.Scope : EntryScope.Cluster with { Others = [lane.Name] };
-        return lane.MayOverrule && _lanes.Cluster.IsFree ? new WriteStep.Overrule(scope, next) : null;
+        return lane.Ruling is { } ruling && _lanes.Cluster.IsFree ? new WriteStep.Overrule(scope, next) { Ruling = ruling } : null;
     }
 
     /// <summary>The step that ends a lane's open entry; null while the log has not decided.</summary>
@@ -1069,7 +1082,7 @@ internal sealed class WriteScheduler
     {
         var first = lane.Backlog.TryPeek(out var next) ? next.Index : (LogIndex?)null;
         first = lane.Worker?.Step is WriteStep.Commit(var entry) && !(first < entry.Index) ? entry.Index : first;
-        return first is { } index && _hasContent && !lane.HasDiverged ? new(index, lane.Last, IsSlow(lane) && !_leadership.IsLeader) : null;
+        return first is { } index && _hasContent && !IsStopped(lane) ? new(index, lane.Last, IsSlow(lane) && !_leadership.IsLeader) : null;
     }
 
     private bool IsSlow(Lane lane) =>
@@ -1080,6 +1093,10 @@ internal sealed class WriteScheduler
     /// <summary>Whether a snapshot has anything that this node cannot get from its log.</summary>
     private bool IsNeeded(ReceivedSnapshot snapshot) =>
         !snapshot.IsOfCluster ? _hasContent && !_isSnapshotVoid : !_hasContent || _repair is not null || snapshot.Index > _committed;
+
+    private static bool HasOperation(Lane lane) => lane.Backlog.Any(entry => entry.Scope.Lane != lane.Name);
+
+    private bool IsStopped(Lane lane) => lane.HasDiverged || _health.Of(lane.Name).IsSuperseded;
 
     private bool IsFree(string lane) => _lanes.Find(lane)?.IsFree != false;
 
@@ -1118,6 +1135,13 @@ internal sealed class WriteScheduler
         var lane = _lanes[name];
         Invariant.Check(lane.Worker == worker, "only a lane's worker changes its file");
         return lane;
+    }
+
+    private void OnHealthChanged()
+    {
+        using var held = Enter();
+        var stopped = _health.Contested.Where(file => file.Value.IsStopped && file.Key != DatabaseName.Cluster);
+        _position.SetStopped([.. stopped.Select(file => file.Key)]);
     }
 
     private void Reconsider() => Enter().Dispose();

@@ -39,11 +39,15 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Roll back the transaction of an entry that is no longer open.</summary>
     public sealed record RollBack(OpenEntry Entry) : WriteStep(new EntryScope(Entry.Scope.Lane));
 
-    /// <summary>Apply a divergent entry with the effect that it has on this node, and record that in the cluster's file.</summary>
-    public sealed record Overrule(EntryScope Scope, LaneEntry Entry) : WriteStep(Scope);
+    /// <summary>Apply a divergent entry with the effect that it has on this node, and record a decision in the cluster's file.</summary>
+    public sealed record Overrule(EntryScope Scope, LaneEntry Entry) : WriteStep(Scope)
+    {
+        public Ruling Ruling { get; init; }
+    }
 
-    /// <summary>Record in the cluster's file that the recorded effect of an entry has won a tie.</summary>
-    public sealed record Uphold(LogIndex Index) : WriteStep(EntryScope.Cluster);
+    /// <summary>Record in the cluster's file that the effect with which this node has applied an entry has won.</summary>
+    /// <param name="Ruling">Null if that is the recorded effect, which has won a tie.</param>
+    public sealed record Uphold(LogIndex Index, Ruling? Ruling = null) : WriteStep(EntryScope.Cluster);
 
     /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move all files away, because the cluster's is bad.</summary>
     public sealed record Repair(RepairRequest Request) : WriteStep(EntryScope.All);
@@ -51,7 +55,7 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Call <see cref="WriteScheduler.Discard(Worker)"/>, and move the bad file of a database away.</summary>
     public sealed record SetAside(RepairRequest Request) : WriteStep(new EntryScope(Request.Database));
 
-    /// <summary>Install the copy of a missing database, and apply the entries that its lane has skipped since.</summary>
+    /// <summary>Install the copy of a missing or superseded database, and apply the entries that its lane has skipped since.</summary>
     public sealed record InstallOne(ReceivedSnapshot Snapshot) : WriteStep(new EntryScope(Snapshot.Database!));
 
     /// <summary>Install a snapshot if it fits, and call <see cref="WriteScheduler.Restart"/>.</summary>

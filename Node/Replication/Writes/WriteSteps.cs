@@ -141,11 +141,11 @@ internal sealed class WriteSteps(
                 entry.Transaction?.Rollback();
                 transactions.EntryDecided(entry.Scope.Lane);
                 break;
-            case WriteStep.Overrule(_, var entry):
-                divergent.Overrule(worker, entry);
+            case WriteStep.Overrule(_, var entry) { Ruling: var ruling }:
+                divergent.Overrule(worker, entry, ruling);
                 break;
-            case WriteStep.Uphold(var index):
-                divergent.Uphold(index);
+            case WriteStep.Uphold(var index, var ruling):
+                divergent.Uphold(index, ruling);
                 break;
             case WriteStep.Repair(var request):
                 repair.SetAllAside(request.Reason);
@@ -156,7 +156,17 @@ internal sealed class WriteSteps(
                 repair.SetAside(request);
                 break;
             case WriteStep.InstallOne(var snapshot):
-                repair.Install(snapshot, () => entries.TryCatchUp(worker, snapshot.Index));
+                if (repair.TryReplace(snapshot))
+                {
+                    // The lane may have been waiting at a divergent entry, which the copy includes.
+                    transactions.EntryDiscarded(scheduler.Discard(worker));
+                    transactions.DatabaseGone(snapshot.Database);
+                }
+                else
+                {
+                    repair.Install(snapshot, () => entries.TryCatchUp(worker, snapshot.Index));
+                }
+
                 break;
             case WriteStep.Install(var snapshot):
                 snapshots.Install(snapshot);

@@ -23,7 +23,15 @@ internal sealed record Backup(string Database, long Index, string FilePath)
         var start = cluster.Promises.Begin(process, database);
         var result = await TransferAsync(cluster, process, async (node, folder) =>
         {
-            var (made, failure) = await node.Backups.BackUpAsync(cluster.Random.Pick(database, null), isStrong: true, folder, default);
+            List<string> gaps = [];
+            var (made, failure) = await node.Backups.BackUpAsync(
+                cluster.Random.Pick(database, null),
+                isStrong: true,
+                folder,
+                default,
+                gaps
+            );
+            failure ??= gaps.Contains(database) ? new(FailureCode.Repairing, $"The backup lacks {database}.") : null;
             if (failure is not null)
             {
                 return new WriteResult.NotDone(failure);

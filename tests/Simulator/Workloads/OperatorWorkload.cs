@@ -50,7 +50,7 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
     private async Task BackUpAsync() => await Backup.TransferAsync(Cluster, await Cluster.DrawProcessAsync(), async (node, folder) =>
         {
             using var snapshot = (await node.Backups.PinAsync(name: null, isStrong: false, default)).Snapshot;
-            foreach (var database in snapshot?.Databases ?? [])
+            foreach (var database in snapshot?.Databases.Where(database => database.Problem is null) ?? [])
             {
                 var content = ContentHash.Of(snapshot!.Write(database, folder, default));
                 if (!_backups.TryAdd((database.Name, database.Position), content) && !Cluster.HasChangedFiles)

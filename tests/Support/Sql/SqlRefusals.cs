@@ -115,6 +115,7 @@ internal static class SqlRefusals
             "INSERT INTO t VALUES (9223372036854775807, 1)",
             "UPDATE t SET a = 9223372036854775807 WHERE a = 1"
         ),
+        new("in writes: FTS5's diagnostic query `'*reads'`", "INSERT INTO t(b) SELECT d FROM d('*reads')"),
     ];
 
     /// <summary>The unavailable functions.</summary>

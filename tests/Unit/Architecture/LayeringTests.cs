@@ -171,7 +171,7 @@ public sealed partial class LayeringTests
         ["Node/Replication/Transactions"] = ["Monitoring", "Consensus", "Members", "Integrity", "Writes", "Reads"],
         ["Node/Replication/Status"] = ["Monitoring", "Snapshots", "Consensus", "Members", "Integrity", "Writes", "Offline", "Transactions"],
         ["Node/Replication/Maintenance"] = ["Consensus", "Members", "Integrity", "Writes", "Reads", "Status"],
-        ["Node/Replication/Transfers"] = ["Writes", "Reads", "Transactions", "Maintenance"],
+        ["Node/Replication/Transfers"] = ["Integrity", "Writes", "Reads", "Transactions", "Maintenance"],
     };
 
     /// <summary>Existing dependencies against this order, each with its reason.</summary>

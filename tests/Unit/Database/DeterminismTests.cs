@@ -1,4 +1,6 @@
+using System.Reflection;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
@@ -272,6 +274,89 @@ public sealed class DeterminismTests : IDisposable
         _database.Value("SELECT count(*) FROM f WHERE f MATCH 'two'").Integer.Should().Be(2);
         _database.Value("SELECT count(*) FROM f4 WHERE f4 MATCH 'two'").Integer.Should().Be(1);
         _database.Do("INSERT INTO f(f, rank) VALUES ('integrity-check', 1)", "INSERT INTO f4(f4) VALUES ('integrity-check')");
+    }
+
+    /// <summary>In SQLite 3.53.4, this query returns how many pages of the index the connection has read.</summary>
+    [Theory]
+    [InlineData("SELECT f FROM f('*reads')")]
+    [InlineData("SELECT f FROM f WHERE f MATCH '*' || upper(' reads')")]
+    [InlineData("SELECT f FROM f WHERE f = (SELECT char(42) || 'reads')")]
+    [InlineData("SELECT n FROM v")]
+    public void Writes_cannot_use_the_read_count_of_a_full_text_index(string query)
+    {
+        _database.Do("CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f VALUES ('reads')", "CREATE TABLE t(v)");
+        _database.Do("CREATE VIEW v AS SELECT f AS n FROM f('*reads')");
+
+        _database
+            .Fail($"INSERT INTO t {query}")
+            .Should()
+            .Match<Failure>(f => f.Code == FailureCode.Forbidden && f.Detail.Contains("*reads"));
+
+        _database.Rows(query).Rows.Should().ContainSingle();
+        _database.Do("INSERT INTO t SELECT a FROM f('reads')");
+        _database.Value("SELECT group_concat(v) FROM t").Text.Should().Be("reads");
+    }
+
+    /// <summary>SQLite adds a row for each further table, and chooses its rowid at random once the largest one is taken.</summary>
+    [Theory]
+    [InlineData("main")]
+    [InlineData("temp")]
+    public void The_rowids_of_sequences_cannot_become_random(string schema)
+    {
+        string[] statements =
+        [
+            $"CREATE TABLE {schema}.x(id INTEGER PRIMARY KEY AUTOINCREMENT)",
+            $"CREATE TABLE {schema}.y(id INTEGER PRIMARY KEY AUTOINCREMENT)",
+            $"INSERT INTO {schema}.sqlite_sequence(rowid) VALUES (9223372036854775806)",
+            "INSERT INTO x DEFAULT VALUES",
+            "INSERT INTO y DEFAULT VALUES",
+        ];
+
+        var failure = _database.Fail(_database.Transaction([.. statements.Select(sql => Sql(sql))]));
+
+        failure.Code.Should().Be(FailureCode.Forbidden);
+        failure.Detail.Should().Contain("sqlite_sequence");
+    }
+
+    [Fact]
+    public void A_high_rowid_of_a_sequence_is_remembered_after_a_restart_and_can_be_removed()
+    {
+        _database.Do(
+            "CREATE TABLE x(id INTEGER PRIMARY KEY AUTOINCREMENT)",
+            "INSERT INTO sqlite_sequence(rowid) VALUES (9223372036854775806)"
+        );
+        _database.Restart();
+
+        _database.Fail("INSERT INTO x DEFAULT VALUES").Code.Should().Be(FailureCode.Forbidden);
+
+        _database.Do("DELETE FROM sqlite_sequence", "INSERT INTO x DEFAULT VALUES");
+    }
+
+    [Fact]
+    public void A_write_cannot_name_a_column_whose_number_is_random()
+    {
+        _database.Do("CREATE TABLE t(v)", "CREATE VIEW w AS SELECT 1 AS a, 2 AS a, 3 AS a, 4 AS a, 5 AS a, 6 AS a");
+        _database.Do("INSERT INTO t SELECT \"a:4\" FROM w");
+        var connection = typeof(DatabaseWriter)
+            .GetField("_connection", BindingFlags.NonPublic | BindingFlags.Instance)!
+            .GetValue(_database.Writer);
+        var name = ((Connection)connection!).ReadTexts("SELECT name FROM pragma_table_xinfo('w')")[^1];
+
+        _database.Fail($"INSERT INTO t SELECT \"{name}\" FROM w").Detail.Should().Contain("at random");
+    }
+
+    [Fact]
+    public void The_results_that_are_stored_for_an_idempotency_key_are_part_of_the_hash()
+    {
+        static ulong Hash(int value)
+        {
+            using var database = new TestDatabase();
+            database.Do($"CREATE TABLE t AS SELECT {value} AS a");
+            var outcome = database.Execute(database.Command(Sql("DELETE FROM t RETURNING a"), key: "key"));
+            return outcome.Should().BeOfType<WriteOutcome.Succeeded>().Subject.Effect.Hash;
+        }
+
+        Hash(1).Should().Be(Hash(1)).And.NotBe(Hash(2));
     }
 
     [Fact]

@@ -59,22 +59,19 @@ public sealed class DivergenceResolverTests : IDisposable
     }
 
     [Theory]
-    [InlineData(4, 20, null)]
-    [InlineData(5, 20, null)]
-    [InlineData(6, 20, Recorded)]
-    [InlineData(20, 20, Recorded)]
+    [InlineData(4, 20, nameof(VoteKind.Copied))]
+    [InlineData(5, 20, nameof(VoteKind.Copied))]
+    [InlineData(6, 20, nameof(VoteKind.Result))]
+    [InlineData(20, 20, nameof(VoteKind.Result))]
     [InlineData(21, 20, null)]
-    public void Questions_are_answered_only_for_entries_that_the_node_has_applied(long index, long applied, ulong? expected)
+    public void A_node_votes_only_on_entries_that_it_has_executed_and_abstains_from_copied_ones(long index, long applied, string? expected)
     {
         _applied.Dispatch(new(applied));
         _resolver.Receive(_learner, Vote(_learner, new(index), Other, isQuestion: true), 0);
         _sent
+            .Select(sent => (sent.Item1, sent.Item2.Kind.ToString(), sent.Item2.Effect))
             .Should()
-            .Equal(
-                expected is { } vote
-                    ? [.. ((NodeId[])[_one, _two, _learner]).Select(p => (p, Vote(new(0), new(index), vote, isQuestion: false)))]
-                    : Array.Empty<(NodeId, ReplayVote)>()
-            );
+            .Equal(expected is null ? [] : ((NodeId[])[_one, _two, _learner]).Select(peer => (peer, expected, Recorded)));
     }
 
     [Fact]

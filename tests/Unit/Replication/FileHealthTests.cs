@@ -9,11 +9,13 @@ public sealed class FileHealthTests
 {
     private static readonly Dictionary<string, Func<FileHealth, FileHealth>> _events = new()
     {
-        ["found equal"] = h => h.FoundEqual(),
+        ["found equal"] = h => h.FoundEqual(new(9)),
         ["found different"] = h => h.FoundDifferent(),
         ["disputed"] = h => h.Disputed(true),
         ["diverged"] = h => h.Diverged(new(new(7), 1, "", DateTimeOffset.UnixEpoch, IsOfCommit: false, "main")),
-        ["vote won"] = h => h.Disputed(false).DivergenceEnded(),
+        ["vote won"] = h => h.Reinstated().Disputed(false).DivergenceEnded(),
+        ["vote lost"] = h => h.Superseded(new(7), "The disk is bad.", DateTimeOffset.UnixEpoch),
+        ["contradicted"] = h => h.Contradicted(new(8), DateTimeOffset.UnixEpoch),
         ["condemned"] = h => h.Condemned("The disk is bad.", DateTimeOffset.UnixEpoch),
         ["set aside"] = h => h.SetAside("quarantine"),
         ["found outdated"] = h => h.FoundOutdated("The disk is bad.", DateTimeOffset.UnixEpoch),
@@ -27,6 +29,8 @@ public sealed class FileHealthTests
         ["Disputed"] = "disputed",
         ["Outvoted"] = "found different",
         ["Divergent"] = "diverged",
+        ["Contradicted"] = "contradicted",
+        ["Superseded"] = "vote lost",
         ["Condemned"] = "condemned",
         ["Missing"] = "condemned, set aside",
         ["Outdated"] = "found outdated",
@@ -69,12 +73,13 @@ public sealed class FileHealthTests
         var next = apply();
         var name = next switch
         {
-            { IsBeingReplaced: false, Divergence: not null } => "Divergent",
+            { IsBeingReplaced: false, IsSuperseded: false, Divergence: not null } => "Divergent",
             { State: ContentState.Good, IsDisputed: true } => "Disputed",
+            { State: ContentState.Good, DifferenceAt: not null } => "Contradicted",
             _ => next.State.ToString(),
         };
         name.Should().Be(expected);
-        next.Reason.Should().Be(next.IsBeingReplaced ? "The disk is bad." : null);
+        next.Reason.Should().Be(next.IsBeingReplaced || next.IsSuperseded ? "The disk is bad." : null);
     }
 
     [Fact]
@@ -88,6 +93,8 @@ public sealed class FileHealthTests
         After($"{Repair}, {Repair}, condemned, set aside").Installed(isOfConfirmed: false).RepairCount.Should().Be(2);
         const string CatchUp = "found outdated, installed";
         After($"{CatchUp}, {CatchUp}, {CatchUp}, condemned").IsBeyondRepair.Should().BeFalse();
+        const string LostVote = "diverged, vote lost, installed";
+        After($"{LostVote}, {LostVote}, {LostVote}, condemned").IsBeyondRepair.Should().BeFalse();
     }
 
     [Fact]
@@ -100,6 +107,8 @@ public sealed class FileHealthTests
     [Theory]
     [InlineData(nameof(ContentState.Good), true, true, true)]
     [InlineData(nameof(ContentState.Outvoted), true, false, false)]
+    [InlineData("Contradicted", true, false, true)]
+    [InlineData(nameof(ContentState.Superseded), false, false, false)]
     [InlineData(nameof(ContentState.Condemned), false, false, false)]
     [InlineData(nameof(ContentState.Missing), false, false, false)]
     [InlineData(nameof(ContentState.Outdated), false, false, false)]

@@ -92,10 +92,23 @@ public sealed class VerificationScheduleTests
 
         _schedule.TakeSuspect(0).Should().Be("a");
         _schedule.OnCompared("a", Result(first: 8, ComparisonVerdict.Healthy) with { ChecksIndexes = true }, isOfContent: true);
-        _schedule.Examined(0);
+        _schedule.Examined("a", 0);
 
         (_schedule.IsConfirmed("a"), _schedule.IsConfirmed("main")).Should().Be((true, false));
         _schedule.TakeRequest(HourMs, new(9)).Should().NotBeNull();
+    }
+
+    [Fact]
+    public void A_known_difference_is_examined_at_once_and_then_less_and_less_often()
+    {
+        _schedule.TakeContradicted(["a"], 0).Should().Be("a");
+        _schedule.TakeContradicted(["a"], 50).Should().BeNull("only one examination runs at a time");
+        _schedule.Examined("a", 100);
+        _schedule.TakeContradicted(["a"], 1199).Should().BeNull();
+        _schedule.TakeContradicted(["a"], 1200).Should().Be("a");
+        _schedule.Examined("a", 1200);
+
+        _schedule.TakeContradicted(["a", "b"], 3199).Should().Be("b");
     }
 
     [Fact]
@@ -106,7 +119,7 @@ public sealed class VerificationScheduleTests
         var first = _schedule.TakeSuspect(0);
         _schedule.TakeSuspect(50).Should().BeNull();
 
-        _schedule.Examined(100);
+        _schedule.Examined(first!, 100);
 
         _schedule.TakeSuspect(2099).Should().BeNull();
         _schedule.TakeSuspect(2100).Should().NotBeNull().And.NotBe(first);

@@ -1,0 +1,152 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+using DistDb.Tests.Support;
+using static DistDb.Tests.Scenarios.TenantCluster;
+
+namespace DistDb.Tests.Scenarios;
+
+/// <summary>The tenant of the database <c>b</c> uses the <see cref="NodeDependentExtension"/>. The other tenants must not notice.</summary>
+public sealed class NonDeterministicWriteTests
+{
+    /// <summary>Each node gets another result.</summary>
+    private const string Tie = "UPDATE t SET n = 100 + machine()";
+
+    [ScenarioTheory]
+    [InlineData(2, Tie)]
+    [InlineData(3, Tie)]
+    public Task Repeated_writes_need_no_operator(int size, string sql) => RepeatAsync(size, sql);
+
+    [ScenarioTheory]
+    [Trait("Suite", "extended")]
+    [InlineData(3, "UPDATE t SET n = 10 * calls() + machine()")]
+    [InlineData(3, "UPDATE t SET n = 100 + (machine() = 0)")]
+    [InlineData(4, "UPDATE t SET n = 100 + machine() % 2")]
+    [InlineData(5, Tie)]
+    public Task Repeated_writes_need_no_operator_however_the_nodes_are_split(int size, string sql) => RepeatAsync(size, sql);
+
+    [Scenario]
+    public async Task Nodes_that_wait_for_a_copy_stay_ready_and_back_up_the_other_databases()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
+        {
+            await LoseTieAsync(cluster);
+            await WriteAsync(cluster, 1, "a");
+            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+
+            cluster.Running.Should().OnlyContain(node => node.Readiness.IsReady);
+            (await BackUpAsync(cluster, 0)).Should().BeEmpty();
+            (await BackUpAsync(cluster, 1)).Should().Equal("b");
+            var whole = await cluster[1].Backups.BackUpAsync(name: null, isStrong: true, cluster.Folder, default);
+            whole.Failure!.Detail.Should().Contain("\"b\"").And.Contain("partial=true");
+            cluster[1].Monitor.View.LastDivergence.Should().BeEquivalentTo(new { Database = "b", MayBeNonDeterministic = true });
+            cluster[1].Monitor.View.LastDivergence!.Reason.Should().Contain("machine()");
+        }
+
+        await RequireHealedAsync(cluster, "b", 100);
+    }
+
+    [ScenarioTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_database_survives_the_loss_of_the_only_file_that_has_won_a_tie(bool restartsOthers)
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        await DoAsync(cluster, 0, "b", "CREATE TABLE earlier AS SELECT 'acknowledged' AS note");
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
+        {
+            await LoseTieAsync(cluster);
+            await cluster.CrashAsync(0);
+        }
+
+        cluster.Wipe(0);
+        foreach (var node in restartsOthers ? [1, 2] : Array.Empty<int>())
+        {
+            await cluster.CrashAsync(node);
+            await cluster.StartAsync(node);
+        }
+
+        await cluster.StartAsync(0);
+        await cluster.ElectAsync(1);
+
+        await RequireHealedAsync(cluster, "b", 101);
+        await DoAsync(cluster, 0, "b", "UPDATE earlier SET note = 'still there'");
+    }
+
+    [Scenario]
+    [Trait("Suite", "extended")]
+    public async Task An_open_vote_does_not_hold_back_the_log_and_ends_when_the_last_voter_returns()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        await cluster.CrashAsync(2);
+        await DoAsync(cluster, 0, "b", Tie);
+        var index = cluster[0].Monitor.View.LastLogIndex;
+        await WriteAsync(cluster, 1, "a", count: 3);
+        (await BackUpAsync(cluster, 1)).Should().Equal("b");
+
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.AppliedIndex > index, "node 1 has passed the entry");
+
+        cluster.Running.Should().OnlyContain(node => node.Readiness.IsReady);
+        (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.NotDone>();
+        await cluster.StartAsync(2);
+        await RequireHealedAsync(cluster, "b", 100);
+    }
+
+    [Scenario]
+    [Trait("Suite", "extended")]
+    public async Task A_database_that_all_nodes_have_lost_is_a_gap_in_the_backup_of_the_others()
+    {
+        await using var cluster = await StartAsync();
+        await StopAllAsync(cluster, node => cluster.DeleteDatabase(node, "b"));
+        await StartAllAsync(cluster);
+        await cluster.UntilAsync(() => cluster.Running.All(node => node.Readiness.IsReady), "all nodes are ready");
+        var last = cluster[0].Monitor.View.LastLogIndex;
+
+        await WriteAsync(cluster, 0, "a", count: 50);
+
+        (await BackUpAsync(cluster, 2)).Should().Equal("b");
+        await cluster.UntilAsync(() => cluster.Running.All(node => node.Monitor.View.FirstLogIndex > last), "the logs are truncated");
+    }
+
+    private static async Task RepeatAsync(int size, string sql)
+    {
+        await using var cluster = await StartAsync(size: size, hasExtension: true);
+        for (var count = 0; count < 6; count++)
+        {
+            await cluster[0].WriteAsync("b", [ScenarioCluster.Sql(sql)], false, null, default);
+            await WriteAsync(cluster, count % size, "a");
+            await cluster.UntilAsync(
+                () => cluster.Running.All(node => node.Monitor.View.Repair is null) && cluster.IsSettled(),
+                "the nodes have settled the write"
+            );
+        }
+
+        await DoAsync(cluster, 1, "b", "UPDATE t SET n = 1");
+        await RequireHealedAsync(cluster, "b", 1);
+        cluster.Messages.Should().NotContain(message => message.Contains("stopped repairing"));
+    }
+
+    private static async Task LoseTieAsync(ScenarioCluster cluster)
+    {
+        await DoAsync(cluster, 0, "b", Tie);
+        await cluster.UntilAsync(
+            () => cluster.Running.Skip(1).All(node => node.Replica.Health.Of("b").IsSuperseded),
+            "both followers have lost the tie"
+        );
+    }
+
+    /// <summary>Backs up all databases of a node, and returns the gaps.</summary>
+    private static async Task<List<string>> BackUpAsync(ScenarioCluster cluster, int node)
+    {
+        List<string> gaps = [];
+        var folder = Directory.CreateDirectory(Path.Combine(cluster.Folder, $"backup-{node}")).FullName;
+        var (made, failure) = await cluster[node].Backups.BackUpAsync(name: null, isStrong: true, folder, default, gaps);
+        failure.Should().BeNull();
+        made.Select(backup => backup.Database).Concat(gaps).Should().BeEquivalentTo("main", "a", "b", "c");
+        return gaps;
+    }
+}

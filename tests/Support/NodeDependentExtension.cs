@@ -1,0 +1,33 @@
+using System.Runtime.CompilerServices;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Native;
+
+namespace DistDb.Tests.Support;
+
+/// <summary>
+/// A SQLite extension that needs no compiler, and wrongly declares its functions as deterministic. <c>machine()</c> returns the id of its
+/// node, and <c>calls()</c> how often its process has called it.
+/// </summary>
+internal static unsafe class NodeDependentExtension
+{
+    private const int Flags = SqlFunction.Flags | SqlFunction.Deterministic;
+
+    /// <summary>The extension for one process of a node.</summary>
+    public static SqliteExtensions Create(int node)
+    {
+        var calls = GC.AllocateArray<long>(1, pinned: true);
+        return new("machine 0000000000000000", [Load], modules: [], [("machine", 0, Flags), ("calls", 0, Flags)]);
+
+        void Load(Sqlite3 sqlite, nint database)
+        {
+            SqlFunction.Register(sqlite, database, "machine"u8, arguments: 0, Flags, node, Machine);
+            SqlFunction.Register(sqlite, database, "calls"u8, arguments: 0, Flags, (nint)Unsafe.AsPointer(ref calls[0]), Calls);
+        }
+    }
+
+    private static void Machine(Sqlite3 sqlite, nint context, int count, nint* arguments) =>
+        sqlite.sqlite3_result_int64(context, sqlite.sqlite3_user_data(context));
+
+    private static void Calls(Sqlite3 sqlite, nint context, int count, nint* arguments) =>
+        sqlite.sqlite3_result_int64(context, Interlocked.Increment(ref *(long*)sqlite.sqlite3_user_data(context)));
+}
