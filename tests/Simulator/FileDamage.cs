@@ -64,6 +64,12 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
         }
     }
 
+    /// <summary>
+    /// Changes a value in a database that has a canary, so that only a comparison or a statement that uses it can notice.
+    /// </summary>
+    public Task ChangeAsync(SimulatedMachine machine, string database, string sql) =>
+        DamageAsync(machine, $"changed value in {database}", () => Execute(machine.Folder.DatabasePath(database), sql));
+
     /// <summary>Whether a running node's file of a database has an unchanged canary.</summary>
     public bool IsSound(SimulatedMachine machine, string database)
     {

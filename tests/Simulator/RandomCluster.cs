@@ -66,7 +66,9 @@ internal sealed class RandomCluster : SimulatedCluster
     /// <summary>An entry at which all tables exist.</summary>
     public LogIndex SetUpAt { get; set; }
 
-    /// <summary>Whether any file was deleted or changed, so that nodes may find differences or damage.</summary>
+    /// <summary>
+    /// Whether a file was deleted or changed, or a write was not deterministic, so that nodes may find differences or damage.
+    /// </summary>
     public bool HasChangedFiles { get; set; }
 
     /// <summary>Whether a page of a file was overwritten, so that statements may report damage.</summary>
@@ -202,7 +204,7 @@ internal sealed class RandomCluster : SimulatedCluster
 
         if (_members.TryGetValue(machine.Id, out var settings))
         {
-            await machine.StartAsync(settings, options, Settings.CreateDatabaseOptions());
+            await machine.StartAsync(settings, options, Settings.CreateDatabaseOptions(machine.Id));
         }
     }
 

@@ -119,6 +119,10 @@ internal sealed class Simulation
                 DamageAsync,
                 DamageAsync,
                 LoseEverywhereAsync,
+                MisbehaveAsync,
+                MisbehaveAsync,
+                ChangeBalanceAsync,
+                ChangeBalanceAsync,
                 JoinAsync,
                 LeaveAsync
             )();
@@ -593,8 +597,128 @@ internal sealed class Simulation
         await CauseFaultsAsync();
         await RequireProgressAsync(excluded: null);
         await _nemesis.HealAsync(_cluster.Members);
-        var drop = _cluster.PersistAsync(RandomCluster.Write(new DropDatabaseOperation(Name, IfExists: true)));
-        await WithinAsync(drop, "the database is dropped", _recoveryMax);
+        await WithinAsync(BackUpOthersAsync(), "each node has backed up the other databases", _recoveryMax);
+        await DropAsync(Name);
+    }
+
+    /// <summary>A tenant's writes depend on the node. The other tenants must not notice, and a disk may still be lost.</summary>
+    private async Task MisbehaveAsync()
+    {
+        if (!_cluster.Settings.HasExtension)
+        {
+            await ChangeBalanceAsync();
+            return;
+        }
+
+        Announce("A round with a hostile tenant begins.");
+        var tenant = new HostileTenant(_cluster);
+        await CreateAsync(tenant.Name, tenant.Schema);
+        using var stop = new CancellationTokenSource();
+        var writes = _cluster.FailFastAsync(Task.WhenAll(tenant.Start(stop.Token)));
+
+        // On a slow link, the nodes that have lost a vote wait for their copies all the time.
+        using (
+            _cluster.Network.Drop(letter => letter.Message is SnapshotOffer offer && offer.Database == tenant.Name && Random.Next(4) > 0)
+        )
+        {
+            for (var count = Random.Next(1, 4); count > 0; count--)
+            {
+                await _cluster.PauseAsync(1);
+                await WithoutPauseAsync(WriteAllAsync(_ => true), "the other databases are written");
+                await _cluster.UntilAsync(() => _cluster.Running.All(node => node.Readiness.IsReady), "all nodes are ready", _pauseMax);
+            }
+
+            await WithinAsync(BackUpOthersAsync(), "each node has backed up the other databases", 5 * _pauseMax);
+            if (_cluster.Voters.Count > 2 && Random.Next(2) == 0 && Leader is { } leader)
+            {
+                await _damage.LoseFolderAsync(leader);
+            }
+        }
+
+        await (Random.Next(2) == 0 ? CauseFaultsAsync() : _cluster.PauseAsync(3));
+        stop.Cancel();
+        await RecoverAsync();
+        await WithinAsync(writes, "the hostile tenant has its answers", _recoveryMax);
+        await RecoverAsync();
+        await WithinAsync(tenant.CheckAsync(), "the hostile tenant's database is checked", _recoveryMax);
+        await DropAsync(tenant.Name);
+    }
+
+    /// <summary>A disk changes a value, and a client or an operator uses that file before any comparison has looked at it.</summary>
+    private async Task ChangeBalanceAsync()
+    {
+        if (_cluster.Voters.Count < 3)
+        {
+            await DamageAsync();
+            return;
+        }
+
+        Announce("A round with a silently changed value begins.");
+        var machine = Random.Pick(_cluster.Voters);
+        var account = new ChangedBalance(_cluster, machine);
+        await CreateAsync(account.Name, account.Schema);
+        await _damage.ChangeAsync(machine, account.Name, ChangedBalance.Change);
+        await _nemesis.HealAsync([machine]);
+        await _cluster.UntilAsync(() => _cluster.Members.All(member => member.Node is { Readiness.IsReady: true }), "all nodes are ready");
+        for (var count = Random.Pick(0, 5); count > 0 && Leader != machine; count--)
+        {
+            _ = Leader?.Node!.Replica.Raft.TransferLeadershipAsync();
+            await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.1));
+        }
+
+        await WithinAsync(Task.WhenAll(account.Start(default)), "the changed file is used", _recoveryMax);
+        await WithinAsync(RepairAsync(), "the changed file is repaired", _recoveryMax);
+        await WithinAsync(account.CheckAsync(), "the balance is checked", _recoveryMax);
+        await DropAsync(account.Name);
+
+        async Task RepairAsync()
+        {
+            while (
+                await (await _cluster.DrawProcessAsync()).RequestAsync(node => node.Verifications.VerifyAsync(true, Caller.Node, default))
+                    is not VerifyAnswer.Done { Result.Outcome: VerificationOutcome.Equal }
+            )
+            {
+                await _cluster.PauseAsync(1);
+            }
+        }
+    }
+
+    /// <summary>Creates a database for one round, and waits until all nodes have an independent replica of it.</summary>
+    private async Task CreateAsync(string name, IReadOnlyList<string> schema)
+    {
+        await _cluster.PersistAsync(RandomCluster.Write(new CreateDatabaseOperation(name, IfNotExists: true)));
+        var index = (await _cluster.PersistAsync(RandomCluster.Write(name, schema))).Index;
+        await _cluster.UntilAsync(() => IsHealthy() && _cluster.Running.All(node => node.Position.Applied >= index), "all nodes have it");
+    }
+
+    private Task DropAsync(string name) =>
+        WithinAsync(
+            _cluster.PersistAsync(RandomCluster.Write(new DropDatabaseOperation(name, IfExists: true))),
+            "the database is dropped",
+            _recoveryMax
+        );
+
+    /// <summary>
+    /// Waits until each node can make a backup of all databases, which has no gap for one of those that exist throughout.
+    /// </summary>
+    private async Task BackUpOthersAsync()
+    {
+        foreach (var machine in _cluster.Members)
+        {
+            while (!await HasBackupAsync(machine.Process!))
+            {
+                await _cluster.PauseAsync(0.2);
+            }
+        }
+
+        static async Task<bool> HasBackupAsync(SimulatedProcess process) =>
+            await process.RequestAsync(async node =>
+            {
+                using var snapshot = (await node.Backups.PinAsync(name: null, isStrong: true, default)).Snapshot;
+                return snapshot?.Databases.Where(database => database.Problem is null).Select(database => database.Name).ToList();
+            })
+                is { } names
+            && RandomCluster.Databases.All(names.Contains);
     }
 
     private async Task JoinAsync()

@@ -1,5 +1,6 @@
 using DistDb.Node.Database;
 using DistDb.Node.Replication;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator;
 
@@ -27,6 +28,9 @@ internal sealed record SimulationSettings
     /// <summary>Whether clients read with leases. Commits then wait for most followers, which makes other rare cases rarer.</summary>
     public required bool UsesLeases { get; init; }
 
+    /// <summary>Whether the nodes have the <see cref="NodeDependentExtension"/>.</summary>
+    public required bool HasExtension { get; init; }
+
     public required ReplicationOptions Replication { get; init; }
 
     public required int ReaderCount { get; init; }
@@ -43,6 +47,7 @@ internal sealed record SimulationSettings
             BeginsPostponed = random.Next(3) == 0,
             PauseFactor = random.Pick(1, 3, 3, 10),
             UsesLeases = random.Next(2) == 0,
+            HasExtension = random.Next(2) == 0,
             ReaderCount = random.Pick(1, 4),
             OpenDatabasesMax = random.Pick(2, 1000, 1000),
             Replication = new()
@@ -77,9 +82,10 @@ internal sealed record SimulationSettings
         };
 
     /// <summary>Creates the options of a process. They contain its shared limits, so processes must not share them.</summary>
-    public DatabaseOptions CreateDatabaseOptions() =>
+    public DatabaseOptions CreateDatabaseOptions(int node) =>
         new()
         {
+            Extensions = HasExtension ? NodeDependentExtension.Create(node) : SqliteExtensions.None,
             ReaderCount = ReaderCount,
             OpenDatabasesMax = OpenDatabasesMax,
 

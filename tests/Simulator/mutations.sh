@@ -46,6 +46,17 @@ mutate log-not-kept Replication/MemberHoldings.cs 'isReadReplica ? null : FindDi
 mutate skipped-entries-forgotten Replication/Writes/WriteSteps.cs 'entries.TryCatchUp(worker, snapshot.Index)' 'true'
 mutate snapshot-skips-needed-entries Replication/MemberHoldings.cs 'LogIndex.Max(dispensable, deleted)' 'index'
 
+# Broken rules for replicas that differ.
+mutate one-database-unready Replication/Status/NodeReadiness.cs 'IsCatchingUp ||' 'preference.HasMoreTrouble ||'
+mutate backup-needs-all Replication/Transfers/DatabaseBackups.cs 'Refusal(name ?? DatabaseName.Cluster)' 'Refusal(name)'
+mutate lost-tie-discards-file Replication/Integrity/RepairCoordinator.cs 'if (name == DatabaseName.Cluster)' \
+  'if (name != DatabaseName.Cluster) Condemn(new(reason, name), unfitDonors); else if (true)'
+mutate template-not-confirmed Replication/Transfers/DatabaseBackups.cs 'failure ??= await sources' 'if (name == "") await sources'
+mutate move-not-confirmed Replication/Transfers/DatabaseMoves.cs 'await confirming ?? await writing' 'await writing'
+mutate difference-allows-writes Replication/Integrity/FileHealth.cs '!IsDisputed && DifferenceAt is null' '!IsDisputed'
+mutate changed-transaction-applied Database/Writes/OverruledEntry.cs '&& effect != write.Effect' '&& false'
+mutate snapshot-reads-not-checked Database/Writes/DatabaseWriter.cs 'transaction.IsBasisLocal ? _version : 0' '_version'
+
 # Broken promises of members, disks, readiness and retries.
 mutate founder-does-not-listen Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '&& false'
 mutate hanging-disk-leads Disk/DiskWatch.cs 'bool IsHanging =>' 'bool IsHanging => false; public bool Unused =>'

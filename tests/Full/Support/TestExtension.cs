@@ -2,7 +2,7 @@ namespace DistDb.Tests.Support;
 
 /// <summary>
 /// A SQLite extension, compiled by the test. It has two functions that return 42: <c>steady()</c>, which is declared as deterministic, and
-/// <c>moody()</c>, which is not. On a node with the variable <see cref="OtherMachine"/>, they return 43. <c>refusals(n)</c> allocates
+/// <c>moody()</c>, which is not. On a node with the variable <see cref="OtherMachine"/>, they add its number. <c>refusals(n)</c> allocates
 /// n bytes in four ways, and returns how many of its allocations have ever failed.
 /// </summary>
 internal static class TestExtension
@@ -12,11 +12,13 @@ internal static class TestExtension
     // SQLite passes its functions as a structure, in the order of sqlite3ext.h, which never changes.
     private const string Source = $$"""
         char *getenv(const char *);
+        int atoi(const char *);
         static void **sqlite;
 
         static void answer(void *context, int count, void **values) {
           void (*result_int)(void *, int) = sqlite[82];
-          result_int(context, getenv("{{OtherMachine}}") ? 43 : 42);
+          const char *other = getenv("{{OtherMachine}}");
+          result_int(context, 42 + (other ? atoi(other) : 0));
         }
 
         static void refusals(void *context, int count, void **values) {

@@ -74,10 +74,13 @@ internal sealed class FuzzRun : IDisposable
     }
 
     /// <summary>The first errors that a node has logged.</summary>
-    public static IEnumerable<string> ErrorsOf(ProcessNode node) =>
+    /// <param name="node">The node.</param>
+    /// <param name="ignored">A database whose errors are expected, or null.</param>
+    public static IEnumerable<string> ErrorsOf(ProcessNode node, string? ignored = null) =>
         node.Current()
             .Split('\n')
             .Where(line => line.Contains(" fail: ", StringComparison.Ordinal) || line.Contains(" crit: ", StringComparison.Ordinal))
+            .Where(line => ignored is null || !line.Contains(ignored, StringComparison.Ordinal))
             .Take(3);
 
     public void Dispose()

@@ -1,16 +1,21 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Text.Json;
 using DistDb.Tests.Support;
 using DistDb.Tests.System;
 
 namespace DistDb.Tests.Harness.Fuzz;
 
 /// <summary>
-/// Sends <see cref="HostileSession"/>s to three real nodes on small disks, while a second tenant works on each node. No node may exit, the
-/// second tenant must get no error, and memory must stay below the bound of docs/configuration.md.
+/// Sends <see cref="HostileSession"/>s to three real nodes on small disks, while a second tenant works on each node, and a third one
+/// sends writes whose results depend on the node. No node may exit, the second tenant must get no error, and memory must stay below the
+/// bound of docs/configuration.md.
 /// </summary>
 internal sealed class TenantFuzzRun
 {
+    /// <summary>The database of the third tenant.</summary>
+    public const string Divergent = "divergent";
+
     private const int PeriodLength = 24;
     private const int PeriodKindCount = 3;
     private const long MiB = 1 << 20;
@@ -45,7 +50,7 @@ internal sealed class TenantFuzzRun
         var settings =
             $"--timeout 4s --transaction-idle 3s --max-body {HostileSession.BodyBytesMax} --max-result {16 * MiB} "
             + $"--request-memory {RequestMemory} --statement-memory {StatementMemory} --max-pending-bytes {PendingBytes} "
-            + $"--max-database {16 * MiB} --changes-bytes {4 * MiB} --log-tail-bytes {8 * MiB} --verify-every 0 "
+            + $"--max-database {16 * MiB} --changes-bytes {4 * MiB} --log-tail-bytes {8 * MiB} --verify-every 0 --extensions extensions "
             + TenantOperator.Settings;
         List<SmallDisk> disks = [];
         var environments = Enumerable.Range(0, 3).Select(_ => Tenant.Environment.ToDictionary()).ToList();
@@ -59,12 +64,19 @@ internal sealed class TenantFuzzRun
 
                 // So that sorting and temporary tables compete with the databases for the disk.
                 environments[node.Id]["SQLITE_TMPDIR"] = node.Folder;
+                environments[node.Id][TestExtension.OtherMachine] = $"{node.Id}";
             }
 
+            await TestExtension.CompileAsync(Path.Combine(cluster.Folder, "extensions"));
             cluster.StartAll();
             await cluster.WaitUntilReadyAsync();
             var (hostile, second) = (await Tenant.CreateAsync(cluster, "hostile"), await Tenant.CreateAsync(cluster, "second"));
-            var report = await new TenantFuzzRun(cluster, options).RunAsync(hostile, second, progress);
+            var report = await new TenantFuzzRun(cluster, options).RunAsync(
+                hostile,
+                second,
+                await Tenant.CreateAsync(cluster, Divergent),
+                progress
+            );
             if (!report.IsClean)
             {
                 cluster.KeepsFiles = true;
@@ -81,7 +93,7 @@ internal sealed class TenantFuzzRun
         }
     }
 
-    private async Task<FuzzReport> RunAsync(Tenant hostile, Tenant second, Action<string> progress)
+    private async Task<FuzzReport> RunAsync(Tenant hostile, Tenant second, Tenant divergent, Action<string> progress)
     {
         var admin = new TenantOperator(_cluster, hostile, Count, Find);
         List<HttpClient> http =
@@ -98,6 +110,7 @@ internal sealed class TenantFuzzRun
             await Task.WhenAll([
                 .. Enumerable.Range(0, _options.LaneCount).Select(_ => Task.Run(() => AttackAsync(admin, http))),
                 .. _cluster.Nodes.Select(node => Task.Run(() => WorkAsync(second, node))),
+                Task.Run(() => DivergeAsync(divergent)),
                 Task.Run(() => OperateAsync(admin)),
                 Task.Run(() => WatchAsync(progress)),
             ]);
@@ -179,6 +192,27 @@ internal sealed class TenantFuzzRun
                 : throw new InvalidDataException($"{answer.Status} {answer.Text[..Math.Min(answer.Text.Length, 600)]}");
     }
 
+    /// <summary>The results are all different, or one node is outvoted. Such a write may fail, but only for its own database.</summary>
+    private async Task DivergeAsync(Tenant tenant)
+    {
+        var random = new Random(_options.Seed);
+        while (GoesOn)
+        {
+            var value = random.GetItems<string>(["steady()", "steady()", "steady() = 42", "steady() = 43", "steady() = 44"], 1)[0];
+            try
+            {
+                var answer = await tenant.RunAsync(_cluster[random.Next(3)], $"REPLACE INTO t(rowid, a) VALUES (1, {value})");
+                Count(answer.IsOk ? "divergent write" : "divergent write, refused");
+            }
+            catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
+            {
+                Find($"the third tenant: {e.Message}");
+            }
+
+            await Task.Delay(random.Next(1000));
+        }
+    }
+
     private async Task OperateAsync(TenantOperator admin)
     {
         while (GoesOn)
@@ -211,7 +245,8 @@ internal sealed class TenantFuzzRun
     {
         foreach (var node in _cluster.Nodes)
         {
-            foreach (var line in FuzzRun.ErrorsOf(node))
+            // The repairs of the third tenant's database are logged as errors.
+            foreach (var line in FuzzRun.ErrorsOf(node, ignored: Divergent))
             {
                 Find($"node {node.Id} logged: {line}");
             }
@@ -242,6 +277,11 @@ internal sealed class TenantFuzzRun
             );
         }
 
+        await _cluster.WaitUntilAsync("the nodes have repaired all databases", async () =>
+            (await Task.WhenAll(_cluster.Nodes.Select(node => node.StatusAsync()))).All(status =>
+                status?.GetProperty("repair").ValueKind == JsonValueKind.Null
+            )
+        );
         var verified = await _cluster.Master.VerifyAsync(repair: false);
         if (!verified.IsOk || verified.Json.GetProperty("outcome").GetString() != "equal")
         {

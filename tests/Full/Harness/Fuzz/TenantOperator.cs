@@ -39,9 +39,10 @@ internal sealed class TenantOperator(ProcessCluster cluster, Tenant hostile, Act
             _taskMax
         );
         var newest = await BackupSource.FindAsync(backups, default, default);
-        if (BackupList.Read(newest.Location)!.DescribeGaps() is { } gaps)
+        var list = BackupList.Read(newest.Location)!;
+        if (list.Databases.Any(database => database is { Gap: not null, Name: not TenantFuzzRun.Divergent }))
         {
-            find(gaps);
+            find(list.DescribeGaps()!);
         }
 
         await RunAsync(["restore", "restored", "--source", name, "--from", newest.Location, "--replace"]);

@@ -63,7 +63,7 @@ public sealed class ExtensionTests : IAsyncLifetime
     [Fact]
     public async Task Node_stops_repairing_itself_if_every_copy_is_bad_on_its_machine()
     {
-        Dictionary<string, string> other = new() { [TestExtension.OtherMachine] = "yes" };
+        Dictionary<string, string> other = new() { [TestExtension.OtherMachine] = "1" };
         await using var cluster = ProcessCluster.Create(2, _ => ["--extensions", _folder.FullName], id => id == 2 ? other : []);
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();

@@ -1,0 +1,133 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>Uses a database in which one node's disk has changed the balance from 17 to 81, in a way that could spread that value.</summary>
+/// <param name="cluster">The cluster, which has no other faults meanwhile.</param>
+/// <param name="changed">That node.</param>
+internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine changed) : Workload(cluster)
+{
+    /// <summary>What the disk does.</summary>
+    public const string Change = "UPDATE account SET balance = 81";
+
+    private const string Read = "SELECT balance FROM account";
+
+    // Nothing can notice if a client writes back what it has read from the leader's file, as long as no other file was involved.
+    private bool _mayHaveSpread;
+
+    /// <summary>The database.</summary>
+    public string Name { get; } = $"account{cluster.NextNumber()}";
+
+    public override IReadOnlyList<string> Schema =>
+        [.. FileDamage.Schema, "CREATE TABLE account AS SELECT 17 AS balance", "CREATE TABLE payout(amount)"];
+
+    public override IEnumerable<Task> Start(CancellationToken stop) =>
+        [Random.Pick(CopyAsync, ExportAsync, WriteBackAsync, WriteBackAsync, PayOutAsync)()];
+
+    public override async Task CheckAsync()
+    {
+        var found = (await Cluster.QueryUntilDoneAsync(Name, "SELECT balance, (SELECT count(*) FROM payout) FROM account")).Rows.Rows[0];
+        Require(
+            found[0].Integer == 17 || _mayHaveSpread,
+            $"All nodes have stored the balance {found[0]} from the file of node {changed.Id}."
+        );
+        Require(found[1].Integer == 0, "A payout was stored without its debit.");
+    }
+
+    private async Task CopyAsync()
+    {
+        var copy = new CopyDatabaseOperation($"copy{Cluster.NextNumber()}", Name, IfNotExists: false);
+        var result = await changed.Process!.RequestAsync(node =>
+            node.Templates.CopyAsync(copy, new() { Caller = RandomCluster.Client }, node.Timeouts.Default, default)
+        );
+        Cluster.Judge(changed.Process, $"copy {Name}", (result as WriteResult.NotDone)?.Failure);
+        if (result is WriteResult.Done)
+        {
+            var balance = (await Cluster.QueryUntilDoneAsync(copy.Name, Read)).Rows.Rows[0][0].Integer;
+            Require(balance == 17, $"The copy of a template has the balance {balance}.");
+        }
+
+        await Cluster.PersistAsync(RandomCluster.Write(new DropDatabaseOperation(copy.Name, IfExists: true)));
+    }
+
+    private async Task ExportAsync()
+    {
+        var freeze = new MoveOperation(Name, new($"{Cluster.NextNumber():x32}"), MoveStep.Freeze) { Address = "http://target" };
+        await Cluster.PersistAsync(RandomCluster.Write(freeze));
+        var result = await Backup.TransferAsync(Cluster, changed.Process!, async (node, folder) =>
+        {
+            var path = Path.Combine(folder, "move");
+            if (await node.Moves.ExportAsync(Name, freeze.Id, path, default) is { } failure)
+            {
+                return new WriteResult.NotDone(failure);
+            }
+
+            using var copy = PlainSqlite.Open(path);
+            var balance = PlainSqlite.Read(copy, Read, row => row.GetInt64(0)).Single();
+            Require(balance == 17, $"A move has exported the balance {balance}.");
+            return new WriteResult.Done(default, []);
+        });
+        Cluster.Judge(changed.Process!, $"export {Name}", (result as WriteResult.NotDone)?.Failure);
+        await Cluster.PersistAsync(RandomCluster.Write(freeze with { Step = MoveStep.Cancel }));
+    }
+
+    /// <summary>Reads the balance and stores it, and begins again at once after an error.</summary>
+    private async Task WriteBackAsync()
+    {
+        var process = Random.Pick(changed, Random.Pick(Cluster.Members)).Process!;
+        var options =
+            Random.Next(2) == 0 ? NewOptions() with { Mode = TransactionMode.Immediate } : NewOptions() with { LocksAtFirstWrite = true };
+        var isKnown = false;
+        for (var count = 0; count < 5; count++)
+        {
+            var (term, hasLed) = (changed.Node!.Monitor.View.Term, changed.Node.Topology.Leader == changed.Node.Id);
+            var failure = await RunAsync(process, options, Read, read => $"UPDATE account SET balance = {read.Rows!.Rows[0][0].Integer}");
+            _mayHaveSpread |= !isKnown && !TransactionJournal.IsDifference(failure) && (hasLed || changed.Node.Monitor.View.Term != term);
+            isKnown |= TransactionJournal.IsDifference(failure);
+            Cluster.Count($"changed balance written back: {(TransactionJournal.IsDifference(failure) ? "noticed" : "not noticed")}");
+            if (failure is null)
+            {
+                return;
+            }
+        }
+    }
+
+    private async Task PayOutAsync() =>
+        await RunAsync(
+            await Cluster.DrawProcessAsync(),
+            NewOptions(),
+            "UPDATE account SET balance = balance - 50 WHERE balance >= 50",
+            debit => debit.RowsAffected > 0 ? "INSERT INTO payout VALUES (50)" : Read
+        );
+
+    private TransactionOptions NewOptions() => new() { Database = Name, Client = ClientAddress.Application };
+
+    /// <summary>Runs a transaction whose second statement depends on the result of the first. Returns the first error, or null.</summary>
+    private async Task<Failure?> RunAsync(
+        SimulatedProcess process,
+        TransactionOptions options,
+        string first,
+        Func<StatementResult, string> second
+    )
+    {
+        var result = await process.RequestAsync(async node =>
+        {
+            var limit = Cluster.RequestTimeout;
+            using var transaction = node.Transactions.Open(options, out var refusal);
+            var step = (refusal ?? await transaction!.BeginAsync(limit, default)) is { } failure
+                ? new(null, failure)
+                : await transaction!.RunAsync(RandomCluster.Sql(first), limit, default);
+            step = step.Failure is null ? await transaction!.RunAsync(RandomCluster.Sql(second(step.Result!)), limit, default) : step;
+            return step.Failure is null ? await transaction!.CommitAsync(limit, default) : new WriteResult.NotDone(step.Failure);
+        });
+        var error = (result as WriteResult.NotDone)?.Failure;
+        Cluster.Judge(process, first, error, TransactionErrors);
+        return error;
+    }
+}
