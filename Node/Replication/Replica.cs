@@ -189,7 +189,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var resolver = new DivergenceResolver(
                 Id,
                 replayed,
-                Databases.IsReplacedAfter,
+                (name, index) => Databases.IsReplacedAfter(name, index) || Databases.IsDroppedAfter(name, index),
                 () => Directory.Membership,
                 () => Directory.Peers,
                 transport.Send,

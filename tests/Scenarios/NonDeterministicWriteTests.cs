@@ -1,6 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Raft;
-using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
@@ -110,6 +108,18 @@ public sealed class NonDeterministicWriteTests
 
         (await BackUpAsync(cluster, 2)).Should().Equal("b");
         await cluster.UntilAsync(() => cluster.Running.All(node => node.Monitor.View.FirstLogIndex > last), "the logs are truncated");
+    }
+
+    [Scenario]
+    public async Task A_vote_ends_with_the_drop_of_its_database()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() = 0)");
+        await RequireHealedAsync(cluster, "b", 100);
+
+        await ChangeAsync(cluster, new DropDatabaseOperation("b", IfExists: false));
+
+        await RequireHealedAsync(cluster, "a", 0);
     }
 
     private static async Task RepeatAsync(int size, string sql)

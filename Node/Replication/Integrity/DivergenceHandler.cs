@@ -134,7 +134,12 @@ internal sealed partial class DivergenceHandler(
         foreach (var (name, file) in health.Contested.Where(contested => contested.Value.IsStopped))
         {
             var since = file.Divergence?.Since ?? file.Since;
-            if ((time.GetUtcNow() - since).Duration().TotalMilliseconds >= PatienceMs && scheduler.BlocksOperation(name))
+            if (file.IsSuperseded && databases.IsDroppedAfter(name, file.LostVoteAt.Value))
+            {
+                // The drop was applied just before the vote ended, so no copy will ever come.
+                repair.Forget(name);
+            }
+            else if ((time.GetUtcNow() - since).Duration().TotalMilliseconds >= PatienceMs && scheduler.BlocksOperation(name))
             {
                 // A drop or restore waits behind the disputed entry, and all later operations of the cluster behind that one. The file is
                 // about to be replaced anyway, so its vote no longer matters.

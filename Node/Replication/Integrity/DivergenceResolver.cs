@@ -9,7 +9,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// voter does, asks all others; each node answers all of them with its result, or abstains if it will never have one; the majority of the
 /// voters decides. Thread safe.
 /// </summary>
-/// <param name="isReplacedAfter">Returns whether a database was created or restored after an entry.</param>
+/// <param name="isReplacedAfter">Returns whether a database was created, restored or dropped after an entry.</param>
 /// <param name="dispute">See <see cref="RepairCoordinator.Dispute"/>.</param>
 internal sealed class DivergenceResolver(
     NodeId self,
@@ -178,7 +178,7 @@ internal sealed class DivergenceResolver(
     }
 
     /// <summary>
-    /// Whether the question is still open for this node. It is not if its database was restored since, or dropped and created again. A
+    /// Whether the question is still open for this node. It is not if its database was restored or dropped since. A
     /// slower node keeps voting about the old content, and the new one would refuse writes meanwhile.
     /// </summary>
     private bool IsSuspect(Question question, ulong mine, ReplayVoteTally tally) =>
