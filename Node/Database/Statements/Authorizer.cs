@@ -78,6 +78,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// </summary>
     public IReadOnlyCollection<string> SearchedTables => _searchedTables;
 
+    /// <summary>On a writer: whether that statement contains a query of a view or trigger.</summary>
+    public bool SelectsIndirectly { get; private set; }
+
     /// <summary>Must be called before a statement is compiled.</summary>
     /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
     public void BeginPrepare(bool maySetPragma)
@@ -90,6 +93,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         _writtenTables.Clear();
         _usedNames.Clear();
         _searchedTables.Clear();
+        SelectsIndirectly = false;
         Refusal = null;
     }
 
@@ -180,6 +184,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         if (_preparing && forWrites)
         {
             NoteUse(action, first, second);
+            SelectsIndirectly |= isIndirect && action == AuthorizerAction.Select;
         }
 
         if (_preparing && ChangedTableOf(action, first, second) is var changed && IsUndeclaredShadow(changed))

@@ -177,6 +177,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],
             UsedNames = [.. authorizer.UsedNames],
             SearchedTables = [.. authorizer.SearchedTables],
+            SelectsIndirectly = authorizer.SelectsIndirectly,
         };
         return true;
     }

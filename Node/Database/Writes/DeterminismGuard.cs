@@ -1,3 +1,4 @@
+using System.Buffers;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
@@ -15,6 +16,11 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
     private const string FindSequences = $"""
         SELECT 'main' FROM main.sqlite_master WHERE name = '{Sequences}' UNION ALL SELECT 'temp' FROM sqlite_temp_master WHERE name = '{Sequences}'
         """;
+
+    private static readonly SearchValues<string> _joinsByName = SearchValues.Create(
+        ["USING", "NATURAL"],
+        StringComparison.OrdinalIgnoreCase
+    );
 
     // Whether sqlite_sequence has ever had a very high rowid; null until the first write. It stays true, because a rollback can bring the
     // row back.
@@ -35,9 +41,11 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
             return null;
         }
 
-        foreach (var table in prepared.SearchedTables)
+        if (!schema.VirtualTables.IsEmpty)
         {
-            if (schema.VirtualTables.IsFts5(table))
+            // SQLite does not tell the authorizer about the columns of a join by name.
+            var mayJoinByName = prepared.SelectsIndirectly || statement.Sql.AsSpan().ContainsAny(_joinsByName);
+            foreach (var table in schema.VirtualTables.Fts5Tables.Where(table => mayJoinByName || prepared.SearchedTables.Contains(table)))
             {
                 connection.Fts5!.Watch(connection, table);
             }
@@ -66,7 +74,7 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
             return null;
         }
 
-        if (Fts5.HasShownReadCount && prepared.SearchedTables.Length > 0)
+        if (Fts5.HasShownReadCount)
         {
             return new(
                 FailureCode.Forbidden,

@@ -47,8 +47,8 @@ internal sealed class VirtualTables
     /// <summary>Whether a virtual table may have the option <c>contentless_delete</c> of FTS5.</summary>
     public bool HasContentlessDelete(string table) => _contentless.Contains(table);
 
-    /// <summary>Whether a table is an FTS5 table.</summary>
-    public bool IsFts5(string table) => _modules.GetValueOrDefault(table) == "fts5";
+    /// <summary>The FTS5 tables.</summary>
+    public IEnumerable<string> Fts5Tables => _modules.Where(table => table.Value == "fts5").Select(table => table.Key);
 
     /// <summary>The virtual tables whose rows a statement may change, except one that it drops.</summary>
     public string[] WrittenBy(PreparedStatement statement) =>

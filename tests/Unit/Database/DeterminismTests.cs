@@ -282,11 +282,14 @@ public sealed class DeterminismTests : IDisposable
     [InlineData("SELECT f FROM f WHERE f MATCH '*' || upper(' reads')")]
     [InlineData("SELECT f FROM f WHERE f = (SELECT char(42) || 'reads')")]
     [InlineData("SELECT n FROM v")]
+    [InlineData("SELECT n FROM f('*reads') LEFT JOIN (SELECT 0 AS f, 1 AS n) USING (f)")]
+    [InlineData("SELECT n FROM joined")]
     public void Writes_cannot_use_the_read_count_of_a_full_text_index(string query)
     {
         _database.Do("CREATE VIRTUAL TABLE f USING fts5(a)", "INSERT INTO f VALUES ('reads')", "CREATE TABLE t(v)");
         _database.Do("CREATE VIEW v AS SELECT f AS n FROM f('*reads')");
 
+        _database.Do("CREATE VIEW joined AS SELECT n FROM f('*reads') LEFT JOIN (SELECT 0 AS f, 1 AS n) USING (f)");
         _database
             .Fail($"INSERT INTO t {query}")
             .Should()
