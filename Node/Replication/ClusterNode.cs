@@ -170,7 +170,8 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             replica.Receiver,
             replica.Requests,
             _catchUp,
-            replica.Disks
+            replica.Disks,
+            health
         );
         _trips = new(raft, replica.Staleness.ReadIndexAsync, time);
         Readiness = new(

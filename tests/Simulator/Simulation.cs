@@ -1,7 +1,9 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator.Workloads;
@@ -625,7 +627,7 @@ internal sealed class Simulation
             {
                 await _cluster.PauseAsync(1);
                 await WithoutPauseAsync(WriteAllAsync(_ => true), "the other databases are written");
-                await _cluster.UntilAsync(() => _cluster.Running.All(node => node.Readiness.IsReady), "all nodes are ready", _pauseMax);
+                await _cluster.UntilAsync(() => _cluster.Running.All(HasNoProblem), "all nodes are ready", _pauseMax);
             }
 
             await WithinAsync(BackUpOthersAsync(), "each node has backed up the other databases", 5 * _pauseMax);
@@ -792,7 +794,7 @@ internal sealed class Simulation
                 await _cluster.PauseAsync(1);
             }
 
-            async Task<Failure?> RequestAsync(Node.Replication.ClusterNode node)
+            async Task<Failure?> RequestAsync(ClusterNode node)
             {
                 // The master must hand over its role first.
                 var successor = _cluster.Voters.First(voter => voter != machine).Id;
@@ -899,6 +901,10 @@ internal sealed class Simulation
             }
         }
     }
+
+    /// <summary>Whether a node would answer a load balancer's check with 200.</summary>
+    private static bool HasNoProblem(ClusterNode node) =>
+        node.Readiness.IsReady && Enum.GetValues<ReadinessAspect>().All(aspect => node.Readiness.ProblemWith(aspect) is null);
 
     private bool IsHealthy() =>
         _cluster.Members.All(machine =>

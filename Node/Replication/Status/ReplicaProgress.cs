@@ -16,7 +16,8 @@ internal sealed class ReplicaProgress(
     SnapshotReceiver receiver,
     CopyRequests requests,
     StartupCatchUp catchUp,
-    DiskMonitor disks
+    DiskMonitor disks,
+    HealthMonitor health
 )
 {
     /// <summary>A node that is more entries behind than this is not ready.</summary>
@@ -44,7 +45,7 @@ internal sealed class ReplicaProgress(
             return $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.";
         }
 
-        if (receiver.Progress is { } s && !databases.Missing.Contains(s.Database))
+        if (receiver.Progress is { } s && !databases.Missing.Contains(s.Database) && !health.Of(s.Database).IsSuperseded)
         {
             return $"This node is receiving a snapshot of \"{s.Database}\": {s.Arrived >> 20} of {s.Total >> 20} MiB.";
         }
