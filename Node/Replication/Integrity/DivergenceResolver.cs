@@ -128,14 +128,14 @@ internal sealed class DivergenceResolver(
 
     private void Broadcast(ReplayVote vote)
     {
-        if (vote.Kind == VoteKind.InconclusiveResult && Protocol() < ProtocolVersion.VoteKinds)
-        {
-            // Nodes of the previous release can do without abstentions, but they need every result.
-            vote = vote with { Kind = VoteKind.Result };
-        }
-
         foreach (var peer in peers())
         {
+            if (vote.Kind == VoteKind.InconclusiveResult && Protocol() < ProtocolVersion.VoteKinds)
+            {
+                // Nodes of the previous release get only this one. They can do without abstentions, but they need every result.
+                send(peer, vote with { Kind = VoteKind.Result });
+            }
+
             send(peer, vote);
         }
     }
