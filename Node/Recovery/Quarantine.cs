@@ -108,6 +108,7 @@ internal static class Quarantine
             .EnumerateFiles(folder.Path, Path.GetFileName(folder.RaftLogPath) + "*")
             .Concat(Directory.EnumerateFiles(folder.Path, DatabaseQuarantine.MarkerName))
             .Concat(Directory.EnumerateFiles(folder.Path, CopyRecords.FileName))
+            .Concat(Directory.EnumerateFiles(folder.Path, DifferenceRecords.FileName))
             .Concat(
                 FoldersWithin.SelectMany(f => Directory.EnumerateFiles(Path.Combine(folder.Path, f), "*", SearchOption.AllDirectories))
             );

@@ -31,6 +31,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     private readonly SnapshotSender _sender;
     private readonly LogRetention _retention;
     private readonly LeaderHandover _handover;
+    private readonly DifferenceRecords _differences;
     private readonly DiskProbe _probe;
     private readonly MembershipManager _memberManager;
     private readonly MembershipRequests _memberRequests;
@@ -171,12 +172,14 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 time
             );
             _handover = new(options, Health, Raft, Preference, logger);
+            _differences = new(folder, Health, runtime);
             Repair = new(
                 folder,
                 Databases,
                 Log,
                 Health,
                 Copies,
+                _differences,
                 Directory,
                 Scheduler,
                 Requests,
@@ -201,18 +204,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Protocol = () => Applied.Rules.Protocol,
             };
             Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies, Health);
-            var verdicts = new VerdictHandler(
-                Directory,
-                Health,
-                Copies,
-                Verifier,
-                resolver,
-                Repair,
-                Holdings.MayBeAtPeer,
-                instruments,
-                time,
-                logger
-            );
+            var verdicts = new VerdictHandler(Directory, Health, Copies, Verifier, resolver, Repair, instruments, time, logger);
             Verifier.Finished += verdicts.OnVerified;
             Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, Repair, time, logger);
             RepairReporter = new(Health, Requests, Divergences, logger);
@@ -485,6 +477,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         Requests.Sweep();
         _retention.Sweep();
         Copies.Sweep();
+        _differences.Sweep();
         Divergences.Sweep();
         _handover.Sweep();
         RepairReporter.Sweep();

@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
@@ -105,6 +106,26 @@ public sealed class ChangedValueTests
     }
 
     [Scenario]
+    public async Task A_known_difference_between_two_voters_still_prevents_writes_after_a_restart()
+    {
+        await using var cluster = await StartWithBalanceAsync(size: 2);
+        await ChangeAsync(cluster, 0);
+        (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
+        await Task.Delay(TimeSpan.FromSeconds(0.2), cluster.Time);
+        await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(1));
+
+        using (cluster.Network.Drop(letter => letter.Message is ComparisonReply))
+        {
+            await StartAllAsync(cluster);
+            var write = await cluster[0].WriteAsync("b", [ScenarioCluster.Sql("UPDATE t SET n = 71")], false, null, default);
+            write.Should().BeOfType<WriteResult.NotDone>();
+        }
+
+        (await cluster[1].Verifications.KeepAsync("b", Caller.Node, default)).Should().BeOfType<VerifyAnswer.Done>();
+        await RequireHealedAsync(cluster, "b", 17);
+    }
+
+    [Scenario]
     public async Task A_transaction_whose_results_change_when_the_leader_is_overruled_is_left_out()
     {
         await using var cluster = await StartWithBalanceAsync();
@@ -129,9 +150,10 @@ public sealed class ChangedValueTests
     [InlineData("SELECT rootpage FROM sqlite_master")]
     [InlineData("PRAGMA table_info(t)")]
     [InlineData("SELECT * FROM missing")]
+    [InlineData("SELECT machine()")]
     public async Task Reads_that_may_differ_between_sound_files_raise_no_suspicion(string read)
     {
-        await using var cluster = await StartWithBalanceAsync();
+        await using var cluster = await StartAsync(ScenarioCluster.Options, hasExtension: true);
         using var transaction = cluster[1].Transactions.Open(_deferred, out _)!;
         (await transaction.BeginAsync(_limit, default)).Should().BeNull();
         await RunAsync(transaction, read);
@@ -142,9 +164,9 @@ public sealed class ChangedValueTests
     }
 
     /// <summary>Nothing is compared unless there is a reason.</summary>
-    private static async Task<ScenarioCluster> StartWithBalanceAsync()
+    private static async Task<ScenarioCluster> StartWithBalanceAsync(int size = 3)
     {
-        var cluster = await StartAsync(ScenarioCluster.Options);
+        var cluster = await StartAsync(ScenarioCluster.Options, size);
         await DoAsync(cluster, 0, "b", "UPDATE t SET n = 17");
         await cluster.SettleAsync();
         return cluster;

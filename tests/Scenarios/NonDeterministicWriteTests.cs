@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
@@ -30,13 +31,13 @@ public sealed class NonDeterministicWriteTests
     public async Task Nodes_that_wait_for_a_copy_stay_ready_and_back_up_the_other_databases()
     {
         await using var cluster = await StartAsync(hasExtension: true);
-        using (cluster.Network.Drop(letter => letter.Message is SnapshotRequest))
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
         {
             await LoseTieAsync(cluster);
             await WriteAsync(cluster, 1, "a");
             await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
 
-            cluster.Running.Should().OnlyContain(node => node.Readiness.IsReady);
+            cluster.Running.SelectMany(node => Enum.GetValues<ReadinessAspect>().Select(node.Readiness.ProblemWith)).Should().AllBe(null);
             (await BackUpAsync(cluster, 0)).Should().BeEmpty();
             (await BackUpAsync(cluster, 1)).Should().Equal("b");
             var whole = await cluster[1].Backups.BackUpAsync(name: null, isStrong: true, cluster.Folder, default);
@@ -75,9 +76,11 @@ public sealed class NonDeterministicWriteTests
         await DoAsync(cluster, 0, "b", "UPDATE earlier SET note = 'still there'");
     }
 
-    [Scenario]
+    [ScenarioTheory]
     [Trait("Suite", "extended")]
-    public async Task An_open_vote_does_not_hold_back_the_log_and_ends_when_the_last_voter_returns()
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_open_vote_does_not_hold_back_the_log_and_ends_when_the_last_voter_returns(bool restartsFollower)
     {
         await using var cluster = await StartAsync(hasExtension: true);
         await cluster.CrashAsync(2);
@@ -90,6 +93,13 @@ public sealed class NonDeterministicWriteTests
 
         cluster.Running.Should().OnlyContain(node => node.Readiness.IsReady);
         (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.NotDone>();
+        if (restartsFollower)
+        {
+            await cluster.StopAsync(1);
+            await cluster.StartAsync(1);
+            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+        }
+
         await cluster.StartAsync(2);
         await RequireHealedAsync(cluster, "b", 100);
     }

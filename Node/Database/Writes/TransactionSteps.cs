@@ -93,7 +93,11 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
 
             // On the content of the snapshot, only a difference between the two files can change a result that depends on nothing else.
             var isOnBasis = version == transaction.BasisVersion && step.IsRead && connection.InTransaction;
-            if (isOnBasis && !DependsOnlyOnContent(step.Statement, result, failure))
+            if (
+                isOnBasis
+                && step.Digest != transaction.DigestOf(result, failure, kind)
+                && !DependsOnlyOnContent(step.Statement, result, failure)
+            )
             {
                 rowid = statement.Counters is null ? rowid : statement.Counters.LastInsertRowid;
                 continue;
@@ -128,11 +132,13 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
 
     /// <summary>
     /// Whether the read that has just run must have the same result as on a reader of another node. Readers use their own clock and random
-    /// numbers, and may look at their own file. A read that the writer refuses, or whose result is too large for it, cannot be compared.
+    /// numbers, and may look at their own file or call an extension. A read that the writer refuses, or whose result is too large for it,
+    /// cannot be compared.
     /// </summary>
     private bool DependsOnlyOnContent(Statement read, StatementResult? result, Failure? failure) =>
         failure is not { Code: FailureCode.Forbidden or FailureCode.TooLarge }
         && !statements.HasUsedEnvironment
+        && !statements.HasUsedExtension()
         && !SeenResult.MayShowFile(read.Sql)
         && !RandomColumnNames.MayBeAmong(result?.Rows?.Columns ?? []);
 

@@ -97,17 +97,6 @@ internal sealed class CopyRecords
     /// <summary>The log id of the node whose faults a file would have: this node's, unless it is a copy that was not confirmed.</summary>
     public ulong OriginOf(string name) => Find(name).Origin is not 0 and var origin ? origin : LogId;
 
-    /// <summary>
-    /// The unconfirmed files that are recorded as copies of themselves, because they have applied an entry whose vote had no winner.
-    /// </summary>
-    public List<string> ListUndecided()
-    {
-        lock (_lock)
-        {
-            return [.. _copies.Where(copy => copy.Value.Origin == LogId && copy.Value.IsComplete).Select(copy => copy.Key)];
-        }
-    }
-
     /// <summary>Records a copy. That is on disk when this returns.</summary>
     /// <param name="name">Its file.</param>
     /// <param name="index">The last entry that it includes.</param>

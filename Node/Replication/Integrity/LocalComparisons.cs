@@ -108,6 +108,9 @@ internal sealed class LocalComparisons(
         });
     }
 
+    /// <summary>Why a node does not compare a database whose file it has lost or given up, as a clause. Other nodes recognize it.</summary>
+    public static string WaitsForCopyOf(string name) => $"it waits for a copy of \"{name}\"";
+
     /// <summary>Sends the reports if they are ready. Otherwise says so, and sends them when they are.</summary>
     public void Answer(NodeId from, ComparisonRequest request)
     {
@@ -285,7 +288,7 @@ internal sealed class LocalComparisons(
 
         if (databases.Missing.Contains(name) || health.Of(name).IsSuperseded)
         {
-            return DatabaseReport.Unchecked($"it waits for a copy of \"{name}\"");
+            return DatabaseReport.Unchecked(WaitsForCopyOf(name));
         }
 
         if (comparison.Stopped.Contains(name))

@@ -21,6 +21,7 @@ internal sealed partial class RepairCoordinator(
     RaftStorage log,
     HealthMonitor health,
     CopyRecords copies,
+    DifferenceRecords differences,
     MemberDirectory directory,
     WriteScheduler scheduler,
     CopyRequests requests,
@@ -52,6 +53,7 @@ internal sealed partial class RepairCoordinator(
     /// <param name="cluster">The health of the cluster's file.</param>
     public void Start(FileHealth cluster)
     {
+        var recorded = differences.Load();
         databases.Missing.Lost += OnLost;
         health.Update(DatabaseName.Cluster, _ => cluster);
         if (health.IsReplacingAll)
@@ -67,9 +69,13 @@ internal sealed partial class RepairCoordinator(
         }
 
         copies.ForgetDropped(databases.IsDroppedAfter);
-        foreach (var name in copies.ListUndecided())
+        foreach (var (name, index, divergence) in recorded)
         {
-            Contradict(name, copies.IndexOf(name));
+            if (health.Of(name).CanServe && databases.Names.Contains(name) && !databases.IsReplacedAfter(name, index.Value))
+            {
+                Contradict(name, index);
+                health.Update(name, file => divergence is null ? file : file.Diverged(divergence));
+            }
         }
 
         if (copies.HasUnconfirmed)
@@ -123,7 +129,7 @@ internal sealed partial class RepairCoordinator(
     /// <inheritdoc cref="DivergenceHandler.OnUndecided" path="/param"/>
     public void ContinueUndecided(string name, LogIndex index, Divergence? divergence)
     {
-        // After a restart, this node must neither claim the recorded effect for that entry, nor trust the file.
+        // This node must not claim the recorded effect for that entry later, also after a restart.
         copies.Add(name, index, copies.OriginOf(name), isComplete: true);
         health.Update(name, file =>
             (divergence is null || file.Divergence is null ? file : file.Diverged(divergence with { IsApplied = true })).Contradicted(
@@ -131,6 +137,10 @@ internal sealed partial class RepairCoordinator(
                 Now
             )
         );
+        if (divergence is not { IsApplied: true })
+        {
+            differences.Save();
+        }
     }
 
     // Supersede

@@ -8,7 +8,6 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Acts on the results of comparisons: confirms this node's copies, and has the files replaced that were outvoted (ADR 9).
 /// </summary>
-/// <param name="mayBeAtPeer">Returns whether another node may have a good file of a database.</param>
 internal sealed partial class VerdictHandler(
     MemberDirectory directory,
     HealthMonitor health,
@@ -16,7 +15,6 @@ internal sealed partial class VerdictHandler(
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
     RepairCoordinator repair,
-    Func<string, bool> mayBeAtPeer,
     NodeInstruments instruments,
     TimeProvider time,
     ILogger logger
@@ -133,11 +131,15 @@ internal sealed partial class VerdictHandler(
         }
 
         bool IsUndecided(NodeId node) => result.HealthOf(node) == ComparisonVerdict.Undecided;
+
+        // A voter that has not answered may have the right file, even if it reports that as suspect.
+        bool MayContradict(NodeId voter) =>
+            voter != Self && result.Nodes.FirstOrDefault(node => node.Node == voter)?.Problem != LocalComparisons.WaitsForCopyOf(database);
         if (IsUndecided(Self) && result.Differences.Any(difference => difference.Nodes.Any(IsUndecided)))
         {
             repair.Contradict(database, result.Index);
         }
-        else if (result.Nodes.Count(node => node.Health != ComparisonVerdict.Silent) > 1 || !mayBeAtPeer(database))
+        else if (result.Nodes.Count(node => node.Health != ComparisonVerdict.Silent) > 1 || !directory.Membership.Voters.Any(MayContradict))
         {
             repair.EndDifference(database, result.Index);
         }
