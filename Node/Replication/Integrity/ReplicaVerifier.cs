@@ -221,7 +221,7 @@ internal sealed class ReplicaVerifier(
 
             if (_schedule.TakeSuspect(now) is { } name)
             {
-                _ = ExamineAsync(name).LogFailureAsync(logger, "Comparing a database");
+                _ = ExamineAsync(PlanOne(name)).LogFailureAsync(logger, "Comparing a database");
             }
         }
 
@@ -239,7 +239,8 @@ internal sealed class ReplicaVerifier(
         {
             if (_schedule.TakeContradicted(contradicted, runtime.Time.GetTickMs()) is { } name)
             {
-                _ = ExamineAsync(name).LogFailureAsync(logger, "Comparing a database");
+                // Its writers wait for the verdict, so a node that hangs must not delay that.
+                _ = ExamineAsync(PlanOne(name) with { Source = self }).LogFailureAsync(logger, "Comparing a database");
             }
         }
     }
@@ -333,17 +334,17 @@ internal sealed class ReplicaVerifier(
         _scheduled = (run, runner.Start(run).LogFailureAsync(logger, "A verification"));
     }
 
-    private async Task ExamineAsync(string name)
+    private async Task ExamineAsync(VerificationPlan plan)
     {
         try
         {
-            await runner.Start(runner.Create(PlanOne(name)));
+            await runner.Start(runner.Create(plan));
         }
         finally
         {
             lock (_lock)
             {
-                _schedule.Examined(name, runtime.Time.GetTickMs());
+                _schedule.Examined(plan.Databases[0], runtime.Time.GetTickMs());
             }
         }
     }

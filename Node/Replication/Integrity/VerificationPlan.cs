@@ -39,7 +39,8 @@ internal sealed record VerificationPlan(
     public NodeId? Kept { get; init; }
 
     /// <summary>
-    /// The node whose file is about to be copied; otherwise null. The comparison ends as soon as that file has a verdict.
+    /// The node whose file is about to be copied, or accepts no writes meanwhile; otherwise null. The comparison ends as soon as that file
+    /// has a verdict.
     /// </summary>
     public NodeId? Source { get; init; }
 
