@@ -84,7 +84,9 @@ internal sealed class MessageChecker(
                 return $"Nodes {_leaders[message.Term]} and {message.From} both lead term {message.Term}.";
             case RequestVoteResponse { Granted: true, LogId: var log } when !_votes.TryAdd((log, message.Term), message.To):
                 return _votes[(log, message.Term)] == message.To ? null : $"Node {message.From} has voted twice in term {message.Term}.";
-            case AppendEntriesAccepted { MatchIndex: var index } when index > synced?.Last:
+            // A node that wakes up can accept an old leader's entries and replace them with a newer one's before its next sync. That equals
+            // two steps with a sync each, and those entries can never be committed, or the newer leader would have had them.
+            case AppendEntriesAccepted { MatchIndex: var index } when index > synced?.Last && synced.Value.HardState.Term == message.Term:
                 return $"Node {message.From} confirms entry {index} before it has it on disk.";
             case AppendEntriesAccepted { LogId: var log, MatchIndex: var index }:
                 _confirmed[(log, message.Term)] = LogIndex.Max(index, _confirmed.GetValueOrDefault((log, message.Term)));

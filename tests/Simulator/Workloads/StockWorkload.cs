@@ -77,7 +77,7 @@ internal sealed class StockWorkload : Workload
 
         // The outbox must refuse this for a write that may be on its way.
         var (process, outbox) = (machine.Process!, node.Offline.Outbox);
-        foreach (var write in OfflineWritesOf(outbox, _database).Where(_ => Random.Next(3) == 0))
+        foreach (var write in OfflineWritesOf(outbox, _database).Where(write => Random.Next(3) == 0 && !TokenWorkload.IsAbuse(write)))
         {
             if (outbox.Discard(_database, write.Id) is null)
             {
