@@ -97,10 +97,16 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[TokenKey] = value;
     }
 
-    /// <summary>The consistency of reads, and of the snapshots of transactions. Default: <see cref="DistDbConsistency.Local"/>.</summary>
+    /// <summary>
+    /// The consistency of reads, and of the snapshots of transactions. Default: <see cref="DistDbConsistency.Leased"/>, because the
+    /// instances of an application expect to see each other's commits; with <see cref="Offline"/>, <see cref="DistDbConsistency.Local"/>.
+    /// </summary>
     public DistDbConsistency Consistency
     {
-        get => Text(ConsistencyKey) is { } text ? Enum.Parse<DistDbConsistency>(text, ignoreCase: true) : DistDbConsistency.Local;
+        get =>
+            Text(ConsistencyKey) is { } text ? Enum.Parse<DistDbConsistency>(text, ignoreCase: true)
+            : Offline ? DistDbConsistency.Local
+            : DistDbConsistency.Leased;
         set => this[ConsistencyKey] = value.ToString();
     }
 

@@ -68,6 +68,12 @@ public sealed class DistDbOptions
     /// </summary>
     public bool Offline { get; set; }
 
+    /// <summary>
+    /// The consistency of the application's reads. Default: leased, so that each instance sees the others' commits at once. Offline
+    /// connections ignore it. Local reads also work without a majority, but may be a few milliseconds old.
+    /// </summary>
+    public Data.DistDbConsistency? Consistency { get; set; }
+
     /// <summary>Maximum size of the offline writes that wait on this node, in bytes. Default: 128 MiB.</summary>
     public long MaxOutboxBytes { get; set; } = new OfflineOptions().OutboxBytesMax;
 

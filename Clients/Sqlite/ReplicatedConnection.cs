@@ -45,8 +45,6 @@ internal sealed class ReplicatedConnection
     {
         (Request, _database, _file, _connection) = (request, database, file, database.CreateConnection());
         _callbacks = new(sql => Query(sql), sql => file.Answers.Get(sql, () => Fetch(new(sql, []))).Rows);
-        _connection.Consistency = ConsistencyOf(database.ConnectionString);
-
         // Otherwise a row could get another id at the commit than sqlite3_last_insert_rowid has reported.
         _connection.Session.LocksAtFirstWrite = true;
         Handle = Handles.Add(this);
@@ -141,13 +139,6 @@ internal sealed class ReplicatedConnection
         });
         return opened;
     }
-
-    /// <summary>Leased unless the string says otherwise: instances expect to see each other's commits, as with one file.</summary>
-    public static DistDbConsistency ConsistencyOf(string connectionString) =>
-        new DistDbConnectionStringBuilder(connectionString) is var settings
-        && (settings.Offline || settings.ShouldSerialize(nameof(settings.Consistency)))
-            ? settings.Consistency
-            : DistDbConsistency.Leased;
 
     /// <inheritdoc cref="LocalSettings.Configure"/>
     public bool? Configure(int option, int value)

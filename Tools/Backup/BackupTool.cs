@@ -36,7 +36,7 @@ internal static class BackupTool
             Description = "strong: all acknowledged writes; local: what the node has, also without a majority",
             DefaultValueFactory = _ => "strong",
         };
-        consistency.AcceptOnlyFromAmong("local", "strong");
+        consistency.AcceptOnlyFromAmong("local", "leased", "strong");
         var key = new BackupKeyOption("File with the key that encrypts the backup");
         var connection = new ConnectionOptions();
         var command = new Command(
@@ -148,7 +148,7 @@ internal static class BackupTool
                     cancellation
                 ));
         }
-        catch (NodeFailure e) when (e.Code is ErrorCodes.NotReady or ErrorCodes.NoQuorum && consistency == "strong")
+        catch (NodeFailure e) when (e.Code is ErrorCodes.NotReady or ErrorCodes.NoQuorum && consistency != "local")
         {
             throw new ToolException(
                 $"{e.Message} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",

@@ -23,6 +23,8 @@ internal static class ToolSql
 
         var connection = new DistDbConnection("", provider)
         {
+            // Operators need their tools most when there is no majority.
+            Consistency = DistDbConsistency.Local,
             DefaultTimeout = (int)Math.Ceiling(timeout.TotalSeconds),
             Session = { TransactionDuration = timeout },
         };

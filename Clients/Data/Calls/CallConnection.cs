@@ -41,6 +41,9 @@ internal sealed class CallConnection : IFrameReceiver
     /// <summary>The version of its node's SQLite.</summary>
     public required string SqliteVersion { get; init; }
 
+    /// <summary>Whether its node is a read replica, which never gets a lease.</summary>
+    public bool IsReadReplica { get; init; }
+
     /// <summary>The id of its node's cluster; null if the handshake did not contain it.</summary>
     public required string? ClusterId { get; init; }
 
@@ -65,6 +68,7 @@ internal sealed class CallConnection : IFrameReceiver
         {
             Node = node,
             SqliteVersion = sqlite,
+            IsReadReplica = Header(Frame.ReadReplicaHeader) is not null,
             ClusterId = NodeHttp.ClusterIdOf(response),
         };
         _ = connection.ReadAsync();

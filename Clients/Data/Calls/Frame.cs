@@ -62,6 +62,9 @@ internal readonly ref struct Frame(FrameKind kind, uint call, ReadOnlySpan<byte>
     /// <summary>The WebSocket subprotocol. An incompatible format needs another name.</summary>
     public const string Protocol = "distdb.1";
 
+    /// <summary>The header with which the handshake's response says that the node is a read replica.</summary>
+    public const string ReadReplicaHeader = "X-DistDb-Read-Replica";
+
     /// <summary>The header of the handshake's response that has the node's version of SQLite.</summary>
     public const string SqliteHeader = "X-DistDb-Sqlite";
 

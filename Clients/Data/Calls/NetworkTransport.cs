@@ -32,6 +32,10 @@ internal sealed class NetworkTransport(NodeHttp http, ConnectionLimits limits) :
         }
     }
 
+    /// <summary>Whether the last connection to a server has reached a read replica.</summary>
+    public bool IsReadReplica(Uri server) =>
+        _connections.TryGetValue(server, out var connection) && connection is { IsCompletedSuccessfully: true, Result.IsReadReplica: true };
+
     /// <summary>Closes the connections after their current calls, also those that are being opened. A later call opens a new one.</summary>
     public void Close()
     {

@@ -193,7 +193,7 @@ internal sealed class Cluster
                 MayWrite = call.Id is not null,
                 Id = call.Id,
                 PrefersLeader = PrefersLeader(call),
-                PrefersNearby = RunsAtAnyNode(call),
+                PrefersNearby = RunsAtAnyNode(call) && !LacksLeaseNearby(call),
                 WaitsForLock = waitsForLock,
                 MayBeDone = mayBeDone,
             },
@@ -450,7 +450,14 @@ internal sealed class Cluster
 
     private bool PrefersLeader(Call call) =>
         call.Kind is CallKind.Exec or CallKind.Batch or CallKind.Begin
-        || (ChoosesNodes && call.Has(CallOptions.Strong) && !call.Has(CallOptions.Leased));
+        || (ChoosesNodes && call.Has(CallOptions.Strong) && (!call.Has(CallOptions.Leased) || LacksLeaseNearby(call)));
+
+    /// <summary>A read replica asks the leader for each leased read, so it is no faster than the leader itself.</summary>
+    private bool LacksLeaseNearby(Call call) =>
+        call.Has(CallOptions.Leased)
+        && call is { Kind: CallKind.Query or CallKind.Run } or { Mode: TransactionMode.ReadOnly }
+        && _nearby?.Find() is { } place
+        && Network.IsReadReplica(_servers[place]);
 
     /// <summary>Whether a follower executes its statements without asking the leader for each.</summary>
     private static bool RunsAtAnyNode(Call call) =>

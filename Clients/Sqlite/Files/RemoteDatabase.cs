@@ -42,7 +42,7 @@ internal sealed class RemoteDatabase : IDisposable
     /// that lags must not make the data seem gone, so that answer is confirmed.
     /// </summary>
     public DatabaseState ReadState() =>
-        ReadState(ReplicatedConnection.ConsistencyOf(_connection.ConnectionString)) is var state
+        ReadState(new DistDbConnectionStringBuilder(_connection.ConnectionString).Consistency) is var state
         && (state == DatabaseState.HasContent || _connection.IsOffline)
             ? state
             : ReadState(DistDbConsistency.Strong);

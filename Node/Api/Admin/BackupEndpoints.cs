@@ -487,11 +487,11 @@ internal sealed class BackupEndpoints(
     private static bool IsStrong(HttpRequest request) =>
         request.Query["consistency"].ToString() switch
         {
-            "" or "strong" => true,
+            "" or "strong" or "leased" => true,
             "local" => false,
             var text => throw new RequestRejectedException(
                 FailureCode.BadRequest,
-                $"Unknown consistency \"{text}\"; use \"local\" or \"strong\". Nothing was done."
+                $"Unknown consistency \"{text}\"; use \"local\", \"leased\" or \"strong\". Nothing was done."
             ),
         };
 

@@ -65,6 +65,11 @@ internal sealed class CallEndpoint(
 
         context.Response.Headers[AnswerHeaders.Node] = topology.Self.Value.ToString(CultureInfo.InvariantCulture);
         context.Response.Headers[Frame.SqliteHeader] = local.SqliteVersion;
+        if (topology.IsReadReplica(topology.Self))
+        {
+            context.Response.Headers[Frame.ReadReplicaHeader] = "true";
+        }
+
         var options = new WebSocketAcceptContext
         {
             SubProtocol = Frame.Protocol,
