@@ -187,9 +187,7 @@ internal static class NodeServices
     /// <summary>Services start in this order and stop in reverse order. The web server starts last and stops first.</summary>
     private static void AddHostedServices(IServiceCollection services, NodeSettings settings)
     {
-        services.Configure<HostOptions>(host =>
-            host.ShutdownTimeout = OrderlyStop.ShutdownTimeout + (settings.StatefulSet is null ? TimeSpan.Zero : ScaleDown.DurationMax)
-        );
+        services.Configure<HostOptions>(host => host.ShutdownTimeout = OrderlyStop.DurationMaxOf(settings));
         services.AddHostedService(provider => provider.GetRequiredService<TlsStore>());
         services.AddHostedService(provider => provider.GetRequiredService<ClusterSecretStore>());
         services.AddHostedService(provider => provider.GetRequiredService<ClusterNode>());
@@ -223,7 +221,7 @@ internal static class NodeServices
             provider.GetRequiredService<ClusterNode>(),
             provider.GetRequiredService<ILogger<ScaleDown>>()
         ));
-        services.AddHostedService<OrderlyStop>();
+        services.AddHostedService(provider => ActivatorUtilities.CreateInstance<OrderlyStop>(provider, settings.Http.ShutdownDelay));
     }
 
     /// <summary>Offers the parts of the node to the endpoints. The first use of any part opens the node's files.</summary>

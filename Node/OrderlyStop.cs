@@ -1,4 +1,5 @@
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Transport;
 using Microsoft.AspNetCore.Hosting.Server;
@@ -6,10 +7,13 @@ using Microsoft.AspNetCore.Hosting.Server;
 namespace DistDb.Node;
 
 /// <summary>
-/// Shuts the node down gracefully. Rejects new connections, and closes those of clients after their current response. Then transfers
-/// leadership, and completes the pending requests. The connections between nodes are closed last, because pending writes need them.
+/// Shuts the node down gracefully. It first reports that it is not ready, and gives load balancers time to notice. Then it lets open
+/// transactions end, rejects new connections, and closes those of clients after their current response. Finally it transfers leadership,
+/// and completes the pending requests. The connections between nodes are closed last, because pending writes need them.
 /// </summary>
+/// <param name="shutdownDelay">See <see cref="HttpLimits.ShutdownDelay"/>.</param>
 internal sealed partial class OrderlyStop(
+    TimeSpan shutdownDelay,
     IServer server,
     ClientConnections connections,
     ClusterNode node,
@@ -18,18 +22,26 @@ internal sealed partial class OrderlyStop(
     ILogger<OrderlyStop> logger
 ) : IHostedLifecycleService
 {
-    /// <summary>When the node has been stopping for this long, the web server closes all connections.</summary>
-    public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromSeconds(5);
+    /// <summary>This long after the last transaction, the web server closes all connections.</summary>
+    private static readonly TimeSpan _closingTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Requests that still wait for the cluster then fail, so that they get a response before the connections close.</summary>
-    private static readonly TimeSpan _requestsShutdownTimeout = ShutdownTimeout - TimeSpan.FromSeconds(1.5);
+    private static readonly TimeSpan _requestsShutdownTimeout = _closingTimeout - TimeSpan.FromSeconds(1.5);
+
+    /// <summary>The longest that the stop can take.</summary>
+    public static TimeSpan DurationMaxOf(NodeSettings settings) =>
+        settings.Http.ShutdownDelay
+        + settings.Replication.Transactions.DrainTimeout
+        + _closingTimeout
+        + (settings.StatefulSet is null ? TimeSpan.Zero : ScaleDown.DurationMax);
 
     public async Task StoppingAsync(CancellationToken cancellationToken)
     {
         var isLeaving = await scaleDown.PrepareAsync();
         LogStopping(logger);
+        await DrainAsync(cancellationToken);
         using var closing = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        closing.CancelAfter(ShutdownTimeout);
+        closing.CancelAfter(_closingTimeout);
         using var timeout = new CancellationTokenSource(_requestsShutdownTimeout);
         timeout.Token.Register(node.StopRequests);
         await connections.CloseAsync();
@@ -56,10 +68,30 @@ internal sealed partial class OrderlyStop(
 
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
+    private async Task DrainAsync(CancellationToken cancellationToken)
+    {
+        // A load balancer has already given up on a node that is not ready, and has no alternative to the only one.
+        var mayBeChosen = node.Readiness.IsReady && node.Topology.Peers.Count > 0 && connections.IsChecked;
+        node.BeginDrain();
+        connections.BeginDrain();
+        await Task.Delay(mayBeChosen ? shutdownDelay : TimeSpan.Zero, cancellationToken).SuppressThrowing();
+        if (await node.Transactions.DrainAsync(cancellationToken) is > 0 and var count)
+        {
+            LogTransactionsEnd(logger, count);
+        }
+    }
+
+    [LoggerMessage(
+        EventId = 459,
+        Level = LogLevel.Warning,
+        Message = "The stop rolls back {Count} transactions that were idle, or did not end within --drain-timeout."
+    )]
+    private static partial void LogTransactionsEnd(ILogger logger, int count);
+
     [LoggerMessage(
         EventId = 102,
         Level = LogLevel.Information,
-        Message = "The node is stopping: it rejects new requests, transfers leadership, and completes open requests."
+        Message = "The node is stopping: it lets open transactions end, transfers leadership, and completes open requests."
     )]
     private static partial void LogStopping(ILogger logger);
 }

@@ -7,6 +7,8 @@ x-node: &node
     dockerfile: packaging/Dockerfile
   image: distdb
   restart: unless-stopped
+  # A stop can take 18 s: see --shutdown-delay and --drain-timeout.
+  stop_grace_period: 30s
   network_mode: service:distdb
   depends_on:
     distdb: { condition: service_started, restart: true }

@@ -110,6 +110,13 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
 
         // The caller of a start receives its error. The node's code must not run in the application's context, which Dispose blocks.
         await StartAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        if (Running is { } node && !_options.Value.Temporary)
+        {
+            // Once the node is stopping, the application can no longer reach it. Background services may still have transactions.
+            node.BeginDrain();
+            await node.Transactions.DrainAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         _lifetime?.StopApplication();
         await _shutdown.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -150,7 +157,10 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
         {
             settings.Offline = true;
         }
-
+        else if (_options.Value.Consistency is { } consistency)
+        {
+            settings.Consistency = consistency;
+        }
         var cluster = Data.Cluster.Of(ParsedConnectionString.Of(settings.ConnectionString), new Sender(this));
         cluster.Transport = new LocalTransport(this, cluster.Current, cluster.Network);
         cluster.StartLocalNode = async cancellation =>

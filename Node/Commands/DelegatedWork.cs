@@ -1,6 +1,9 @@
 namespace DistDb.Node.Commands;
 
-/// <summary>What a client's node has executed with a write lock that the leader has delegated to it (docs/adr/0053).</summary>
+/// <summary>
+/// What a transaction has done elsewhere than on this leader: on its client's node with a delegated lock (docs/adr/0053), or under an
+/// earlier leader (docs/adr/0055).
+/// </summary>
 /// <param name="Statements">All statements that the client has an answer to, in order, including reads and errors.</param>
 /// <param name="SpentMs">The time that they have taken, in milliseconds.</param>
 /// <param name="Master">The master if the client has sent one of them to it; otherwise null.</param>

@@ -38,6 +38,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: a vote about an entry can say that its node has no result, or that the write may be non-deterministic.</summary>
     public const int VoteKinds = Release06;
+
+    /// <summary>Gate: the leader tells a transaction's node how to resume the transaction at the next leader.</summary>
+    public const int ResumedTransactions = Release06;
 }
 
 /// <summary>

@@ -20,6 +20,14 @@ internal sealed record SeenResult(Statement Statement, UInt128 Digest)
     /// <summary>Whether an error depends on the data, unlike a timeout or a lack of memory.</summary>
     public static bool DependsOnData(Failure failure) => failure.Code is FailureCode.SqlError or FailureCode.Constraint;
 
+    /// <summary>Whether another execution of the statement has given its client the same answer.</summary>
+    /// <param name="result">Its result; null if it failed.</param>
+    /// <param name="failure">Its error, or null.</param>
+    /// <param name="mayChangeId">Whether the digest may have been made without the id, because the client has not learned it.</param>
+    public bool Matches(StatementResult? result, Failure? failure, bool mayChangeId) =>
+        DigestOf(result, failure) == Digest
+        || (mayChangeId && result is not null && DigestOf(result with { LastInsertId = 0 }, null) == Digest);
+
     /// <summary>The digest of a statement's rows, row count and id, or of its error.</summary>
     /// <param name="result">Its result; null if it failed.</param>
     /// <param name="failure">Its error, or null.</param>

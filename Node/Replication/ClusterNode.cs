@@ -92,7 +92,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             runtime
         );
         replica.LeaderCalls.Expired += Transactions.OnExpired;
-
+        replica.LeaderCalls.Changed += Transactions.FollowLeader;
         // Administration and maintenance
         _catchUp = new(Timeouts, Barrier, raft, health, availability, logger);
         Tokens = new(time, cluster, applied, _catchUp, Writes, raft, health, availability, logger);
@@ -248,6 +248,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     /// <inheritdoc cref="NodeState.HasFailed"/>
     public bool HasFailed => _replica.State.HasFailed;
+
+    /// <inheritdoc cref="NodeState.BeginDrain"/>
+    public void BeginDrain() => _replica.State.BeginDrain();
 
     /// <summary>Prepares an orderly stop: transfers leadership and gives requests in progress a moment to finish.</summary>
     public Task DrainAsync() => Execution is { IsCompleted: false } ? _loops.DrainAsync() : Task.CompletedTask;

@@ -33,6 +33,9 @@ internal sealed class NodeAvailability(
     /// <inheritdoc cref="NodeState.IsStopping"/>
     public bool IsStopping => state.IsStopping;
 
+    /// <inheritdoc cref="NodeState.IsDraining"/>
+    public bool IsDraining => state.IsDraining;
+
     /// <inheritdoc cref="NodeState.HasFailed"/>
     public bool HasFailed => state.HasFailed;
 

@@ -9,6 +9,7 @@ internal sealed class NodeState
     // Never disposed: it has no timer, and requests may use it at any time.
     private readonly CancellationTokenSource _stopping = new();
     private volatile bool _hasFailed;
+    private volatile bool _isDraining;
 
     /// <summary>Cancelled when requests must stop waiting for the cluster. Later ones are rejected.</summary>
     public CancellationToken Stopping => _stopping.Token;
@@ -16,8 +17,14 @@ internal sealed class NodeState
     /// <summary>Whether <see cref="Stopping"/> is cancelled.</summary>
     public bool IsStopping => _stopping.IsCancellationRequested;
 
+    /// <summary>Whether an orderly stop has begun, so that the node is no longer ready. It still serves all requests.</summary>
+    public bool IsDraining => _isDraining;
+
     /// <summary>Whether the node stops because of an error, or because it must leave the cluster.</summary>
     public bool HasFailed => _hasFailed;
+
+    /// <summary>Sets <see cref="IsDraining"/>.</summary>
+    public void BeginDrain() => _isDraining = true;
 
     /// <summary>Ends the requests that wait for the cluster, with what is known about them.</summary>
     public void Stop() => _stopping.Cancel();

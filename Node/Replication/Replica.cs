@@ -241,6 +241,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
                 NextTimeMs = () => clock.Next(Databases.LastTimeMs),
                 Self = Id,
+                Protocol = () => Applied.Rules.Protocol,
                 OnDifference = name => Repair.Contradict(name, Position.Dispatched),
             };
             Writes = new(Log, queue, Scheduler, transactions, Send, Authority, Disks, _retention);
@@ -298,7 +299,11 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Health,
                 Availability,
                 Staleness.ReadIndexAsync,
-                Raft.LeasedIndexAsync,
+                cancellation =>
+                {
+                    instruments.LeasedRead(hasLease: Raft.Lease.FindIndex() is not null);
+                    return Raft.LeasedIndexAsync(cancellation);
+                },
                 Staleness.Measure,
                 options.RequestTimeout,
                 time

@@ -24,6 +24,9 @@ internal sealed record TransactionLimits
     /// </summary>
     public TimeSpan Lifetime { get; init; } = TimeSpan.FromMinutes(10);
 
+    /// <summary>How long a node that stops waits for its open transactions. Default 10 s.</summary>
+    public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(10);
+
     /// <summary>
     /// An interactive transaction is rolled back if its client's node has not responded to the leader for this long while others wait for
     /// the transaction; after half of it if the node is not connected either. Default 500 ms, ten heartbeats, so that writes continue
@@ -77,6 +80,14 @@ internal sealed record TransactionLimits
                 SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
                 options => options.Lifetime,
                 (options, value) => options with { Lifetime = value }
+            )
+            .Add(
+                "--drain-timeout",
+                SettingGroup.Replication,
+                "When the node stops, wait this long for its open transactions.",
+                SettingValues.Duration(TimeSpan.Zero, TimeSpan.FromHours(1)),
+                options => options.DrainTimeout,
+                (options, value) => options with { DrainTimeout = value }
             );
 
     /// <summary>The memory for what transactions keep between their requests. A node uses the same as for its requests.</summary>

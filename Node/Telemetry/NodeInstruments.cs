@@ -52,6 +52,9 @@ internal sealed class NodeInstruments : IDisposable
     private readonly Histogram<double> _snapshotReceive;
     private readonly Counter<long> _snapshotReceivedBytes;
     private readonly Counter<long> _conflicts;
+    private readonly Counter<long> _delegatedLocks;
+    private readonly Counter<long> _resumptions;
+    private readonly Counter<long> _leasedReads;
     private readonly Counter<long> _verifications;
     private readonly Histogram<double> _verificationDuration;
     private double _logSyncMs;
@@ -132,6 +135,21 @@ internal sealed class NodeInstruments : IDisposable
             "{conflict}",
             "Concurrent transactions that this leader has rolled back because a result had changed, by database."
         );
+        _delegatedLocks = Meter.CreateCounter<long>(
+            "distdb.transaction.delegated_locks",
+            "{lock}",
+            "Write locks that this leader has delegated to the node of a transaction's client."
+        );
+        _resumptions = Meter.CreateCounter<long>(
+            "distdb.transaction.resumptions",
+            "{transaction}",
+            "Transactions of an earlier leader that this one has executed again, by outcome: resumed or ended."
+        );
+        _leasedReads = Meter.CreateCounter<long>(
+            "distdb.leased_reads",
+            "{read}",
+            "Reads with the consistency leased, by outcome: under a lease, or after asking the leader."
+        );
         _verifications = Meter.CreateCounter<long>(
             "distdb.verifications",
             "{verification}",
@@ -149,7 +167,8 @@ internal sealed class NodeInstruments : IDisposable
     public Meter Meter { get; }
 
     /// <summary>The instruments with labels. All others have a single series, which exists from the start.</summary>
-    internal IReadOnlyCollection<Instrument> Labelled => [_requests, _requestDuration, _conflicts, _verifications];
+    internal IReadOnlyCollection<Instrument> Labelled =>
+        [_requests, _requestDuration, _conflicts, _resumptions, _leasedReads, _verifications];
 
     /// <summary>Records a response to a client.</summary>
     /// <param name="route">The route's pattern; empty for none.</param>
@@ -238,6 +257,15 @@ internal sealed class NodeInstruments : IDisposable
 
     /// <summary>Records that a concurrent transaction has failed with <c>busy</c>.</summary>
     public void TransactionConflicted(string database) => _conflicts.Add(1, Label(MetricFamily.DatabaseLabel, database));
+
+    /// <summary>Records that this leader has delegated a write lock.</summary>
+    public void LockDelegated() => _delegatedLocks.Add(1);
+
+    /// <summary>Records that this leader has tried to resume a transaction. One whose commit is already in the log may fail here.</summary>
+    public void TransactionResumed(bool hasSucceeded) => _resumptions.Add(1, Label("outcome", hasSucceeded ? "resumed" : "ended"));
+
+    /// <summary>Records a read that may use a lease.</summary>
+    public void LeasedRead(bool hasLease) => _leasedReads.Add(1, Label("outcome", hasLease ? "lease" : "asked"));
 
     /// <summary>Ends the series of a dropped database, so that the next one with its name does not continue them.</summary>
     public void ForgetDatabase(string database) => DatabaseForgotten?.Invoke(database);

@@ -49,4 +49,6 @@ internal enum MessageKind : byte
     DelegatedRequest = 43,
     LockGrant = 44,
     QualifiedVote = 45,
+    ResumeRequest = 46,
+    ResumableReply = 47,
 }

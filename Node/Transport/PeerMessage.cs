@@ -257,6 +257,15 @@ internal sealed record TransactionRequest(
     /// </summary>
     public DelegatedWork? Delegated { get; init; }
 
+    /// <summary>In a first request without a statement, what the transaction has done under earlier leaders; otherwise null.</summary>
+    public Resumption? Resumption { get; init; }
+
+    /// <summary>How much later the leader may respond, because it executes earlier statements first.</summary>
+    public TimeSpan CheckTime => (Delegated ?? Resumption?.Work)?.CheckTime ?? TimeSpan.Zero;
+
+    /// <inheritdoc/>
+    public override int Protocol => Resumption is null ? ProtocolVersion.Oldest : ProtocolVersion.ResumedTransactions;
+
     /// <summary>Whether it is about a delegated lock.</summary>
     public bool IsAboutDelegation => RequestsLock || Delegated is not null;
 
@@ -264,7 +273,7 @@ internal sealed record TransactionRequest(
     public override bool IsBulky =>
         (Statement is null ? 0 : WriteSize.Of([Statement]))
             + (Start?.Reads.Sum(read => WriteSize.Of([read.Statement])) ?? 0)
-            + (Delegated?.Bytes ?? 0)
+            + ((Delegated ?? Resumption?.Work)?.Bytes ?? 0)
         > BulkyBytes;
 
     /// <inheritdoc/>
@@ -294,6 +303,19 @@ internal sealed record TransactionStart(string Database, Caller Caller, Transact
 /// <param name="Context">The transaction's time and seed.</param>
 internal sealed record LockGrant(LogIndex Position, TransactionContext Context);
 
+/// <summary>What only the leader knows about a transaction, and the next leader needs to resume it (docs/adr/0055).</summary>
+/// <param name="Position">The last entry that had changed the database when the transaction began. A later restore ends it.</param>
+/// <param name="Context">The transaction's time and seed.</param>
+/// <param name="HasWriteLock">Whether other writers wait for it.</param>
+/// <param name="Master">The master if the client has sent one of the statements to it; otherwise null.</param>
+internal sealed record ResumePoint(LogIndex Position, TransactionContext Context, bool HasWriteLock, int? Master);
+
+/// <summary>A transaction that has begun under an earlier leader (docs/adr/0055).</summary>
+/// <param name="Point">The last one that its node has received.</param>
+/// <param name="Work">The statements since the reads from its snapshot, with the results that its client has seen.</param>
+/// <param name="AgeMs">The time since it began on a leader, in milliseconds.</param>
+internal sealed record Resumption(ResumePoint Point, DelegatedWork Work, int AgeMs);
+
 /// <summary>The leader's response to a <see cref="TransactionRequest"/>.</summary>
 /// <param name="Number">The number of the request.</param>
 /// <param name="IsOver">Whether the transaction has ended without a commit.</param>
@@ -307,6 +329,12 @@ internal sealed record TransactionReply(Term Term, Guid Transaction, int Number,
 
     /// <summary>The write lock that the request has asked for, or null.</summary>
     public LockGrant? Grant { get; init; }
+
+    /// <summary>Null if the transaction is over, or a node of the cluster cannot resume transactions.</summary>
+    public ResumePoint? Point { get; init; }
+
+    /// <inheritdoc/>
+    public override int Protocol => Point is null ? ProtocolVersion.Oldest : ProtocolVersion.ResumedTransactions;
 
     /// <inheritdoc/>
     public override bool IsBulky => Result is not null && WriteSize.Of(Result) > BulkyBytes;

@@ -59,6 +59,9 @@ namespace DistDb.Node.Transport;
 ///    work                   count count x (statement digest) spent-ms master (-1 for none)
 /// 44 LockGrant              as 29, then position time-ms seed:8 bytes
 /// 45 QualifiedVote          as 34, then kind:byte
+/// 46 ResumeRequest          as 28, then point work age-ms
+///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none)
+/// 47 ResumableReply         as 29, then point is-grant:bool
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -256,7 +259,11 @@ internal static class PeerMessageCodec
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
-        writer.WriteByte((byte)(message.IsAboutDelegation ? MessageKind.DelegatedRequest : MessageKind.TransactionRequest));
+        var kind =
+            message.Resumption is not null ? MessageKind.ResumeRequest
+            : message.IsAboutDelegation ? MessageKind.DelegatedRequest
+            : MessageKind.TransactionRequest;
+        writer.WriteByte((byte)kind);
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -295,7 +302,27 @@ internal static class PeerMessageCodec
         }
 
         WriteWork(writer, message.Delegated);
+        if (message.Resumption is var (point, work, ageMs))
+        {
+            WritePoint(writer, point);
+            WriteWork(writer, work);
+            writer.WriteSigned(ageMs);
+        }
     }
+
+    private static void WritePoint(WireWriter writer, ResumePoint point)
+    {
+        writer.WriteSigned(point.Position.Value);
+        writer.WriteSigned(point.Context.TimeMs);
+        writer.WriteFixed64(point.Context.Seed);
+        writer.WriteBool(point.HasWriteLock);
+        writer.WriteSigned(point.Master ?? -1);
+    }
+
+    private static ResumePoint ReadPoint(ref WireReader reader, Guid transaction) =>
+        new(ReadIndex(ref reader), new(transaction, reader.ReadSigned(), reader.ReadFixed64()), reader.ReadBool(), ReadMaster(ref reader));
+
+    private static int? ReadMaster(ref WireReader reader) => reader.ReadSigned() is >= 0 and <= int.MaxValue and var id ? (int)id : null;
 
     private static void WriteSeenResults(WireWriter writer, IReadOnlyList<SeenResult> results)
     {
@@ -319,7 +346,7 @@ internal static class PeerMessageCodec
     }
 
     private static DelegatedWork ReadWork(ref WireReader reader) =>
-        new(ReadSeenResults(ref reader), reader.ReadInt32(), reader.ReadSigned() is >= 0 and <= int.MaxValue and var id ? (int)id : null);
+        new(ReadSeenResults(ref reader), reader.ReadInt32(), ReadMaster(ref reader));
 
     private static TransactionRequest ReadTransactionRequest(ref WireReader reader)
     {
@@ -393,7 +420,11 @@ internal static class PeerMessageCodec
 
     private static void WriteTransaction(WireWriter writer, TransactionReply message)
     {
-        writer.WriteByte((byte)(message.Grant is null ? MessageKind.TransactionReply : MessageKind.LockGrant));
+        var kind =
+            message.Point is not null ? MessageKind.ResumableReply
+            : message.Grant is null ? MessageKind.TransactionReply
+            : MessageKind.LockGrant;
+        writer.WriteByte((byte)kind);
         writer.WriteSigned(message.Term.Value);
         writer.WriteRaw(message.Transaction.ToByteArray());
         writer.WriteSigned(message.Number);
@@ -414,7 +445,13 @@ internal static class PeerMessageCodec
             WriteFailure(writer, failure);
         }
 
-        if (message.Grant is var (position, context))
+        if (message.Point is { } point)
+        {
+            // A grant has the same position and context.
+            WritePoint(writer, point);
+            writer.WriteBool(message.Grant is not null);
+        }
+        else if (message.Grant is var (position, context))
         {
             writer.WriteSigned(position.Value);
             writer.WriteSigned(context.TimeMs);
@@ -640,6 +677,16 @@ internal static class PeerMessageCodec
                 return ReadTransactionRequest(ref reader);
             case MessageKind.TransactionReply:
                 return ReadTransactionReply(ref reader);
+            case MessageKind.ResumeRequest:
+                var request = ReadTransactionRequest(ref reader);
+                return request with
+                {
+                    Resumption = new(ReadPoint(ref reader, request.Transaction), ReadWork(ref reader), reader.ReadInt32()),
+                };
+            case MessageKind.ResumableReply:
+                var resumable = ReadTransactionReply(ref reader);
+                var point = ReadPoint(ref reader, resumable.Transaction);
+                return resumable with { Point = point, Grant = reader.ReadBool() ? new(point.Position, point.Context) : null };
             case MessageKind.LockGrant:
                 var reply = ReadTransactionReply(ref reader);
                 return reply with { Grant = new(ReadIndex(ref reader), new(reply.Transaction, reader.ReadSigned(), reader.ReadFixed64())) };

@@ -337,17 +337,16 @@ public sealed class DelegatedLockTests
     }
 
     [Scenario]
-    public async Task Lock_holder_that_becomes_the_leader_keeps_nothing_of_its_transaction()
+    public async Task Lock_holder_that_becomes_the_leader_has_its_writes_once()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         using var old = await BeginAsync(cluster[1], _immediate, Insert);
         await cluster.ElectAsync(1);
-        using var next = await BeginAsync(cluster[1], _immediate, "INSERT INTO w(token) VALUES ('next')");
 
-        (await FailAsync(old, Count)).Code.Should().Be(FailureCode.TransactionLost);
+        (await ReadAsync(old, Count)).Should().Be(1);
 
-        (await ReadAsync(next, Count)).Should().Be(1);
-        Done(await next.CommitAsync(_limit, default));
+        Done(await old.CommitAsync(_limit, default));
+        (await cluster.TokensAsync(1)).Should().ContainSingle();
         await cluster.CheckAsync();
     }
 

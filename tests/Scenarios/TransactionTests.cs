@@ -455,21 +455,18 @@ public sealed class TransactionTests
     }
 
     [Scenario]
-    public async Task Open_transactions_are_lost_when_the_leader_is_isolated()
+    public async Task Open_transactions_continue_when_the_leader_is_isolated()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         using var remote = await BeginAsync(cluster[1], TransactionMode.Immediate);
         await RunAsync(remote, "INSERT INTO w(token) VALUES ('half')");
         cluster.Network.CutOff(0);
         await cluster.ElectAsync(1);
-        (await FailAsync(remote, "INSERT INTO w(token) VALUES ('other half')")).Code.Should().Be(FailureCode.TransactionLost);
-        (await remote.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.NotDone>();
-        using var again = await BeginAsync(cluster[2], TransactionMode.Immediate);
-        await RunAsync(again, "INSERT INTO w(token) VALUES ('whole')");
-        Done(await again.CommitAsync(_limit, default));
+        await RunAsync(remote, "INSERT INTO w(token) VALUES ('other half')");
+        Done(await remote.CommitAsync(_limit, default));
         cluster.Network.Heal();
         await cluster.SettleAsync();
-        (await cluster.TokensAsync(0)).Should().Equal("whole");
+        (await cluster.TokensAsync(0)).Should().Equal("half", "other half");
         await cluster.CheckAsync();
     }
 
@@ -492,7 +489,7 @@ public sealed class TransactionTests
         (await cluster.TokensAsync(1, isStrong: true)).Should().Equal("one", "two");
 
         using var other = await BeginAsync(cluster[2], TransactionMode.Immediate);
-        await RunAsync(other, "INSERT INTO w(token) VALUES ('never')");
+        await RunAsync(other, "INSERT INTO w(token) VALUES ('resumed')");
         cluster.Network.Heal();
         await cluster.SettleAsync();
         cluster.Network.Drop(m => m.From == 1 && m.Raft is Node.Raft.AppendEntries { Entries.Count: > 0 });
@@ -503,9 +500,9 @@ public sealed class TransactionTests
         );
         cluster.Network.CutOff(1);
         await cluster.ElectAsync(2);
-        (await lost).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.TransactionLost);
+        Done(await lost);
         await cluster.CheckAsync();
-        (await cluster.TokensAsync(1)).Should().Equal("one", "two");
+        (await cluster.TokensAsync(1)).Should().Equal("one", "resumed", "two");
     }
 
     [ScenarioTheory]

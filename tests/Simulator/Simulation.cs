@@ -28,6 +28,7 @@ internal sealed class Simulation
 
     private readonly RandomCluster _cluster;
     private readonly ProbeWorkload _probe;
+    private readonly ResumptionWorkload _chain;
     private readonly Nemesis _nemesis;
     private readonly FileDamage _damage;
     private readonly Workload[] _workloads;
@@ -58,7 +59,7 @@ internal sealed class Simulation
             new WriteLockWorkload(cluster),
             new RowidWorkload(cluster, databases[0]),
         ];
-        _workloads = [_probe = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
+        _workloads = [_probe = new(cluster), _chain = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
     }
 
     private Random Random => _cluster.Random;
@@ -136,6 +137,8 @@ internal sealed class Simulation
         stop.Cancel();
         await _cluster.RushAsync(percent: 100);
         await WithinAsync(clients, "all clients have their answers", _recoveryMax);
+        var mayResume = _cluster.Running.All(node => node.Replica.Applied.Rules.Protocol >= ProtocolVersion.ResumedTransactions);
+        await (mayResume && _cluster.Voters.Count > 2 ? ResumeAsync() : Task.CompletedTask);
         foreach (var workload in _workloads)
         {
             await WithinAsync(workload.CheckAsync(), $"{workload.GetType().Name} is checked", _recoveryMax);
@@ -760,6 +763,20 @@ internal sealed class Simulation
 
             await WithinAsync(Task.WhenAll(writes), "the others have written", _recoveryMax);
         }
+    }
+
+    /// <summary>The leader of a quiet and healthy cluster hands over during a transaction, whose client must not notice.</summary>
+    private async Task ResumeAsync()
+    {
+        Announce("A transaction is resumed.");
+        await _cluster.UntilAsync(() => IsHealthy() && Leader is not null, "all nodes are healthy");
+        await WithinAsync(
+            _chain.SurviveAsync(Random.Pick(_cluster.Members).Process!, HandOverAsync),
+            "the transaction has ended",
+            _recoveryMax
+        );
+
+        Task HandOverAsync() => Leader?.Node!.Replica.Raft.TransferLeadershipAsync() ?? Task.CompletedTask;
     }
 
     /// <summary>A node is removed during faults.</summary>

@@ -93,7 +93,14 @@ mutate lock-holder-behind $transactions/DelegatedLocks.cs 'start, grant, limits'
   'start, grant with { Position = new(databases.PositionOf(start.Database)) }, limits'
 mutate lock-holder-ahead $transactions/DelegatedLocks.cs 'databases.PositionOf(database) == call.Lock.Position.Value' 'true'
 mutate lock-holder-has-own-seed $transactions/DelegatedLock.cs 'grant.Context' 'grant.Context with { Seed = 0 }'
-mutate delegated-work-not-compared Database/Writes/TransactionSteps.cs 'SeenResult.DigestOf(result, failure) != seen.Digest' 'false'
+mutate delegated-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' 'transaction.IsResumed && !seen.Matches('
+
+# Broken rules of resumed transactions.
+mutate transaction-not-resumed $transactions/Transaction.cs 'IsOver || _history is null ||' 'IsOver || _history is null || term.Value > 0 ||'
+mutate resumed-holder-waits $transactions/LeaderTransactions.cs 'isFirst: true' 'isFirst: false'
+mutate resumed-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' '!transaction.IsResumed && !seen.Matches('
+mutate resumed-with-new-seed $transactions/LeaderTransactions.cs 'resumption?.Point.Context ?? new(' 'new TransactionContext('
+mutate resumed-without-last-statement $transactions/TransactionHistory.cs '[.. _seen]' '[.. _seen.SkipLast(1)]'
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'

@@ -118,6 +118,8 @@ internal sealed class DistDbProcess : IDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
+        // The tests check readiness as a load balancer does, which would delay each stop.
+        start.Environment["DISTDB_SHUTDOWN_DELAY"] = "0s";
         foreach (var (name, value) in environment)
         {
             start.Environment[name] = value;

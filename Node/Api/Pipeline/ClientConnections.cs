@@ -17,12 +17,20 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
     /// <summary>A connection that was idle for this long will probably not be used at the moment when it is closed.</summary>
     private const long InUseMs = 1000;
 
+    /// <summary>Load balancers check a node at least this often.</summary>
+    private const long CheckIntervalMaxMs = 30_000;
+
     /// <summary>How long to wait. ASP.NET Core waits for longer requests.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentBag<IConnectionListener> _listeners = [];
     private readonly ConcurrentDictionary<string, long> _usedAtMs = [];
     private readonly CancellationTokenSource _closing = new();
+    private volatile bool _isDraining;
+    private long _checkedAtMs = long.MinValue / 2;
+
+    /// <summary>Whether someone has recently asked whether this node is ready, as load balancers do.</summary>
+    public bool IsChecked => Environment.TickCount64 - Interlocked.Read(ref _checkedAtMs) <= CheckIntervalMaxMs;
 
     /// <summary>Cancelled when new connections are refused. Then WebSockets must ask their clients to close them.</summary>
     public CancellationToken Closing => _closing.Token;
@@ -50,7 +58,12 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
     /// <summary>Request middleware that tracks active connections.</summary>
     public async Task InvokeAsync(HttpContext context, RequestDelegate next)
     {
-        if (_closing.IsCancellationRequested)
+        if (context.Request.Path == "/health/ready")
+        {
+            Interlocked.Exchange(ref _checkedAtMs, Environment.TickCount64);
+        }
+
+        if (_isDraining)
         {
             context.Response.Headers.Connection = "close";
         }
@@ -59,6 +72,9 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
         await next(context);
         _usedAtMs[context.Connection.Id] = Environment.TickCount64;
     }
+
+    /// <summary>Closes each connection after its next response, so that a load balancer can choose another node for its client.</summary>
+    public void BeginDrain() => _isDraining = true;
 
     /// <summary>Refuses new connections. Returns when no connection is active, or after a second.</summary>
     public async Task CloseAsync()

@@ -27,6 +27,11 @@ internal sealed record HttpLimits
     /// </summary>
     public long RequestMemoryBytes { get; init; } = MemoryBudget.DefaultBytesMax;
 
+    /// <summary>
+    /// How long a node that stops is not ready but still serves, if a load balancer checks it. Default 3 s, for two checks in a row.
+    /// </summary>
+    public TimeSpan ShutdownDelay { get; init; } = TimeSpan.FromSeconds(3);
+
     /// <summary>The properties that operators can set.</summary>
     public static SettingList<HttpLimits> Definitions { get; } =
         new SettingList<HttpLimits>()
@@ -69,6 +74,14 @@ internal sealed record HttpLimits
                 SettingValues.Bytes(2 << 10, 1L << 40),
                 options => options.RequestMemoryBytes,
                 (options, value) => options with { RequestMemoryBytes = value }
+            )
+            .Add(
+                "--shutdown-delay",
+                SettingGroup.Limits,
+                "When the node stops, report \"not ready\" but keep serving for this long, if a load balancer checks it.",
+                SettingValues.Duration(TimeSpan.Zero, TimeSpan.FromHours(1)),
+                options => options.ShutdownDelay,
+                (options, value) => options with { ShutdownDelay = value }
             );
 
     /// <summary>Checks what the range of a single setting cannot.</summary>

@@ -37,7 +37,18 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
                 + "damaged. The transaction was rolled back; run it again from the beginning."
         );
 
-    /// <summary>The statements that ran under a delegated lock, until the leader has repeated their results (docs/adr/0053).</summary>
+    /// <summary>The error if a statement has another result when a new leader resumes its transaction.</summary>
+    internal static Failure Overtaken { get; } =
+        new(
+            FailureCode.TransactionLost,
+            "The leader changed during the transaction, and one of its statements had another result on the new leader. The transaction "
+                + "was rolled back; run it again from the beginning."
+        );
+
+    /// <summary>Whether it has begun under an earlier leader, so that others may have written since its unchecked statements.</summary>
+    public bool IsResumed { get; init; }
+
+    /// <summary>The statements that ran under a delegated lock or an earlier leader, until this one has repeated their results.</summary>
     public Queue<SeenResult> Unchecked { get; set; } = [];
 
     /// <summary>Whether there are any. Until they are checked, the other properties do not include them.</summary>

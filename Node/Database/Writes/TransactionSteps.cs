@@ -142,7 +142,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         && !SeenResult.MayShowFile(read.Sql)
         && !RandomColumnNames.MayBeAmong(result?.Rows?.Columns ?? []);
 
-    /// <summary>Executes the statements from a delegated lock as if the client sent them now, and compares their results.</summary>
+    /// <summary>Executes the statements that ran elsewhere as if the client sent them now, and compares their results.</summary>
     private Failure? Check(TransactionJournal transaction, WriteRights rights)
     {
         while (transaction.CheckFailure is null && transaction.Unchecked.TryPeek(out var seen))
@@ -153,9 +153,9 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
                 var detail = $"The leader could not repeat {Statement.Quote(seen.Statement.Sql)}, and has rolled the transaction back.";
                 transaction.CheckFailure = new(failure.Code, $"{detail} {failure.Detail}", failure.SqliteCode);
             }
-            else if (isOver || SeenResult.DigestOf(result, failure) != seen.Digest)
+            else if (isOver || !seen.Matches(result, failure, mayChangeId: transaction is { IsResumed: true, Rules.HidesIds: true }))
             {
-                transaction.CheckFailure = TransactionJournal.Differs;
+                transaction.CheckFailure = transaction.IsResumed ? TransactionJournal.Overtaken : TransactionJournal.Differs;
             }
             else
             {

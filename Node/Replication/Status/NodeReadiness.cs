@@ -28,6 +28,7 @@ internal sealed class NodeReadiness(
     /// <summary>Whether this node can serve writes and strong reads, and counts for a majority unless it is a read replica.</summary>
     public bool IsReady =>
         !availability.HasFailed
+        && !availability.IsDraining
         && IsUpToDate
         && !AwaitsRestore
         && !IsSuspect
@@ -65,6 +66,7 @@ internal sealed class NodeReadiness(
     public string? ProblemWith(ReadinessAspect aspect) =>
         aspect switch
         {
+            ReadinessAspect.Membership when availability.IsDraining => "This node is stopping.",
             ReadinessAspect.Leader when raft.Leadership.Leader is null => $"The leader is unknown: {availability.DescribeQuorum()}",
             ReadinessAspect.Leader when raft.LacksMajority =>
                 "This node leads, but cannot commit: too many voters are down, or need a snapshot to catch up.",

@@ -75,8 +75,13 @@ internal sealed class DelegatedLocks(
     public DelegatedLock Begin(TransactionStart start, LockGrant grant) => new(start, grant, limits.Memory.Open(start.Caller.Share));
 
     /// <summary>Executes a request on this node.</summary>
-    /// <returns>Null if the caller must <see cref="Return"/> the write lock, and send the request to the leader.</returns>
-    public async Task<StepOutcome?> TryRunAsync(DelegatedLock delegated, TransactionRequest request, CancellationToken cancellationToken)
+    /// <returns>The outcome, with its digest unless it is a description. Null if the caller must <see cref="Return"/> the write lock, and
+    /// send the request to the leader.</returns>
+    public async Task<(StepOutcome Outcome, SeenResult? Seen)?> TryRunAsync(
+        DelegatedLock delegated,
+        TransactionRequest request,
+        CancellationToken cancellationToken
+    )
     {
         // Most of the client's time must remain for the leader.
         var limit = TimeSpan.FromMilliseconds(Math.Min(_statementMax.TotalMilliseconds, request.RemainingMs / 10.0));
@@ -114,12 +119,16 @@ internal sealed class DelegatedLocks(
         try
         {
             var (outcome, time) = await call.Completion.Task.WaitAsync(2 * limit, runtime.Time, cancellationToken);
-            return
-                outcome is { IsOver: false, Result: var result, Failure: var failure }
-                && (failure is null || SeenResult.DependsOnData(failure))
-                && delegated.TryAnswer(request.Describes ? null : new(statement, SeenResult.DigestOf(result, failure)), time)
-                ? outcome
-                : null;
+            if (
+                outcome is not { IsOver: false, Result: var result, Failure: var failure }
+                || (failure is not null && !SeenResult.DependsOnData(failure))
+            )
+            {
+                return null;
+            }
+
+            var seen = request.Describes ? null : new SeenResult(statement, SeenResult.DigestOf(result, failure));
+            return delegated.TryAnswer(seen, time) ? (outcome.Value, seen) : null;
         }
         catch (TimeoutException)
         {

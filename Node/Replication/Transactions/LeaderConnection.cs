@@ -24,10 +24,16 @@ internal sealed class LeaderConnection(
     private readonly Lock _lock = new();
     private readonly Dictionary<Guid, Call> _calls = [];
     private TaskCompletionSource _leaderChanged = runtime.NewCompletion();
-    private Leadership? _leadership;
+    private volatile Leadership? _leadership;
 
     /// <summary>Raised with the leader's notice that it has ended a transaction, on the thread that has received it.</summary>
     public event Action<TransactionReply>? Expired;
+
+    /// <summary>Raised when the leadership has changed, after the requests of earlier terms have ended. Handlers must not block.</summary>
+    public event Action? Changed;
+
+    /// <summary>The leader and its term; null while it is unknown.</summary>
+    public (NodeId Leader, Term Term)? Current => _leadership is { Leader: { } leader, Term: var term } ? (leader, term) : null;
 
     /// <summary>Returns the leader; waits until it is known.</summary>
     /// <param name="deadline">The end of the wait.</param>
@@ -72,12 +78,13 @@ internal sealed class LeaderConnection(
         var call = new Call(
             leader,
             request,
-            runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + (request.Delegated?.CheckTime ?? default) + _grace),
+            runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs) + request.CheckTime + _grace),
             runtime.Time.GetTickMs()
         )
         {
             Completion = runtime.NewCompletion<TransactionReply?>(),
         };
+        Call? replaced;
         lock (_lock)
         {
             if (state.IsStopping || !IsCurrent(call))
@@ -85,9 +92,12 @@ internal sealed class LeaderConnection(
                 return Task.FromResult<TransactionReply?>(null);
             }
 
+            // A transaction can be resumed before its request to the previous leader was given up.
+            _calls.Remove(request.Transaction, out replaced);
             _calls[request.Transaction] = call;
         }
 
+        replaced?.Completion.SetResult(null);
         send(leader, request);
         return call.Completion.Task;
     }
@@ -140,6 +150,7 @@ internal sealed class LeaderConnection(
 
         changed.TrySetResult();
         GiveUp(call => !IsCurrent(call));
+        Changed?.Invoke();
     }
 
     /// <summary>Repeats unanswered requests, and cancels those past their deadline. Called every few dozen milliseconds.</summary>

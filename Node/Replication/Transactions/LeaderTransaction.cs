@@ -100,7 +100,10 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>From when its client counts as idle.</summary>
     public Deadline IdleAt { get; set; }
 
-    /// <summary>The timestamp at which it got its <see cref="Content"/>.</summary>
+    /// <inheritdoc cref="ResumePoint.Position"/>
+    public LogIndex Position { get; set; }
+
+    /// <summary>The timestamp at which it got its <see cref="Content"/>, on this leader or an earlier one.</summary>
     public long BegunAt { get; set; }
 
     /// <summary>Counts its statements, and its current request or last response.</summary>

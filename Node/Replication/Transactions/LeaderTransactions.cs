@@ -16,8 +16,9 @@ namespace DistDb.Node.Replication.Transactions;
 /// <summary>
 /// The interactive transactions of all clients, at the leader (docs/adr/0018). It executes their statements in their database's lane,
 /// concurrently or with the write lock (<see cref="WriteQueue"/>), and ends transactions that take too long. A commit is queued like any
-/// other write and receives the statements here. Transactions end with the leader's term. Thread safe; its lock is not held during a
-/// statement. The lock may be delegated to the client's node, which then executes the statements first (<see cref="DelegatedLocks"/>).
+/// other write and receives the statements here. It forgets them at the end of its term; their nodes resume them at the next leader
+/// (docs/adr/0055). Thread safe; its lock is not held during a statement. The lock may be delegated to the client's node, which then
+/// executes the statements first (<see cref="DelegatedLocks"/>).
 /// </summary>
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class LeaderTransactions(
@@ -55,6 +56,9 @@ internal sealed class LeaderTransactions(
     /// Called with a database in which a statement had another result than on its client's node, before the client is told.
     /// </summary>
     public required Action<string> OnDifference { get; init; }
+
+    /// <summary>Returns the cluster's <see cref="ProtocolVersion"/>.</summary>
+    public required Func<int> Protocol { get; init; }
 
     /// <summary>The state of a node.</summary>
     public required Func<NodeId, OriginState> OriginOf { get; init; }
@@ -305,11 +309,7 @@ internal sealed class LeaderTransactions(
         {
             foreach (var transaction in _all.Values.Where(t => t.Start.Database == database && t.Stage is not Proposed).ToList())
             {
-                var reason = new Failure(
-                    FailureCode.TransactionLost,
-                    $"The database \"{database}\" was dropped or replaced in the meantime. The transaction was rolled back; begin it again."
-                );
-                Abort(transaction, reason);
+                Abort(transaction, TransactionExecutor.Replaced(database));
             }
         });
 
@@ -486,10 +486,16 @@ internal sealed class LeaderTransactions(
         }
     }
 
-    /// <summary>The write lock is not delegated during an open entry, because the file's position does not include that yet.</summary>
+    /// <summary>
+    /// The write lock is not delegated during an open entry, because the file's position does not include that yet. Nor is a transaction
+    /// resumed then, because its statements would get too little time.
+    /// </summary>
     private bool MayRun(LeaderTransaction transaction, bool isOnEntry) =>
         transaction.Stage is Waiting waiting
-        && !(isOnEntry && (waiting.IsPostponed || waiting.Request!.RequestsLock || transaction.IsLong))
+        && !(
+            isOnEntry
+            && (waiting.IsPostponed || waiting.Request!.RequestsLock || waiting.Request.Resumption is not null || transaction.IsLong)
+        )
         && _byDatabase[transaction.Start.Database].LockHolder is var holder
         && (holder == transaction || !(transaction.NeedsWriteLock || holder is { IsLong: true } || _conflicts.MustWait(transaction)));
 
@@ -525,6 +531,7 @@ internal sealed class LeaderTransactions(
             }
 
             transaction = new(request.Transaction, from, start, limits.Memory.Open(start.Caller.Share)) { Incarnation = incarnation };
+            transaction.Spent += TimeSpan.FromMilliseconds(request.Resumption?.Work.SpentMs ?? 0);
             _all.Add(transaction.Id, transaction);
             (_byDatabase.GetValueOrDefault(start.Database) ?? (_byDatabase[start.Database] = new())).Open.Add(transaction);
         }
@@ -558,13 +565,23 @@ internal sealed class LeaderTransactions(
         transaction.Move(new Waiting(request));
         transaction.Number = request.Number;
         transaction.RequestDeadline = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
-        if (!transaction.TryReserve(request.Statement is null ? 0 : returnedBytes + WriteSize.Of([request.Statement])))
+        if (
+            !transaction.TryReserve(
+                request.Statement is null ? request.Resumption?.Work.Bytes ?? 0 : returnedBytes + WriteSize.Of([request.Statement])
+            )
+        )
         {
             Answer(transaction, null, MemoryBudget.ExhaustedInTransaction, isOver: true);
             return;
         }
 
-        if (
+        if (request.Resumption is { Point.HasWriteLock: true })
+        {
+            // The writers that have waited for it would otherwise change what it has seen, if only by taking its rowid.
+            transaction.NeedsWriteLock = true;
+            queue.RequestLock(transaction, request.Term, isFirst: true);
+        }
+        else if (
             !transaction.NeedsWriteLock
             && (!transaction.Start.Rules.IsConcurrent || request.RequestsLock || transaction.IsLong || IsLockingWrite(transaction, request))
         )
@@ -619,16 +636,22 @@ internal sealed class LeaderTransactions(
         CancellationToken interruption
     )
     {
-        var (start, content) = (transaction.Start, transaction.Content ?? Begin(transaction));
+        var (start, content) = (transaction.Start, transaction.Content ?? Begin(transaction, request.Resumption));
         content.HasWriteLock = hasWriteLock;
         return executor.Execute(start, transaction.Origin, content, request, transaction.RequestDeadline.Remaining, interruption);
     }
 
-    private TransactionJournal Begin(LeaderTransaction transaction)
+    private TransactionJournal Begin(LeaderTransaction transaction, Resumption? resumption)
     {
-        var context = new TransactionContext(transaction.Id, NextTimeMs(), runtime.NextRandom());
-        transaction.BegunAt = runtime.Time.GetTimestamp();
-        return transaction.Content = TransactionExecutor.NewJournal(transaction.Start, context, isOnOrigin: transaction.Origin == Self);
+        var context = resumption?.Point.Context ?? new(transaction.Id, NextTimeMs(), runtime.NextRandom());
+        transaction.BegunAt = runtime.Time.GetTimestamp() - ((resumption?.AgeMs ?? 0) * runtime.Time.TimestampFrequency / 1000);
+        transaction.Position = new(databases.PositionOf(transaction.Start.Database));
+        return transaction.Content = TransactionExecutor.NewJournal(
+            transaction.Start,
+            context,
+            transaction.Origin == Self,
+            resumption?.Work
+        );
     }
 
     private TimeSpan DurationOf(TransactionStart start) =>
@@ -636,18 +659,30 @@ internal sealed class LeaderTransactions(
 
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
-        var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure);
+        var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure)
+        {
+            Point =
+                isOver || Protocol() < ProtocolVersion.ResumedTransactions
+                    ? null
+                    : new(transaction.Position, transaction.Content!.Context, transaction.NeedsWriteLock, transaction.Content.Master),
+        };
         (transaction.IdleAt, transaction.Pause) = (
             runtime.Time.DeadlineAfter(limits.Idle),
             runtime.Time.DeadlineAfter(ConflictQueues.PauseMax)
         );
+        if (transaction.Stage.Request?.Resumption is not null)
+        {
+            instruments.TransactionResumed(hasSucceeded: !isOver);
+        }
+
         if (isOver)
         {
             End(transaction, failure);
         }
         else if (transaction.Stage.Request!.RequestsLock)
         {
-            reply = reply with { Grant = new(new(databases.PositionOf(transaction.Start.Database)), transaction.Content!.Context) };
+            reply = reply with { Grant = new(transaction.Position, transaction.Content!.Context) };
+            instruments.LockDelegated();
             transaction.Move(new Delegated(reply));
         }
         else

@@ -5,6 +5,7 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
@@ -44,8 +45,13 @@ internal abstract record TransactionPlace
     public sealed record OnSnapshot(ReadSnapshot Snapshot, DatabaseLease Lease) : TransactionPlace;
 
     /// <summary>The leader of a term executes its statements (<see cref="LeaderTransactions"/>).</summary>
-    /// <param name="RequestCount">The number of completed requests. While it is 0, the transaction can still change its leader.</param>
-    public record OnLeader(NodeId Leader, Term Term, int RequestCount) : TransactionPlace;
+    /// <param name="RequestCount">The number of completed requests. While it is 0, the transaction can begin again at another
+    /// leader; later, it must be resumed there.</param>
+    public record OnLeader(NodeId Leader, Term Term, int RequestCount) : TransactionPlace
+    {
+        /// <summary>The leader's response to the request that has resumed the transaction there; null if it has begun there.</summary>
+        public Task<TransactionReply?>? Resumed { get; init; }
+    }
 
     /// <summary>
     /// The leader has delegated the write lock to this node, which executes the statements itself (<see cref="DelegatedLocks"/>). That ends
@@ -55,13 +61,15 @@ internal abstract record TransactionPlace
         : OnLeader(Leader, Term, RequestCount);
 
     /// <summary>The place that remains when the snapshot or the write lock is given up.</summary>
-    public TransactionPlace WithoutResources() => this is OnLeader at ? new OnLeader(at.Leader, at.Term, at.RequestCount) : new Nowhere();
+    public TransactionPlace WithoutResources() =>
+        this is OnLeader at ? new OnLeader(at.Leader, at.Term, at.RequestCount) { Resumed = at.Resumed } : new Nowhere();
 }
 
 /// <summary>
 /// An interactive transaction, on the client's node. Only <see cref="Move"/> changes its stage, and until it ends, only
-/// <see cref="Relocate"/> changes its place. Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>,
-/// <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="ReportProgress"/> and <see cref="FindTimeout"/>.
+/// <see cref="Relocate"/> and <see cref="FollowLeader"/> change its place. Not thread safe, except for <see cref="Stage"/>,
+/// <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="FollowLeader"/>, <see cref="ReportProgress"/> and
+/// <see cref="FindTimeout"/>.
 /// </summary>
 internal sealed class Transaction(
     Guid id,
@@ -97,12 +105,16 @@ internal sealed class Transaction(
     // Only those of a read-only transaction. The leader has those of the others.
     private SavepointStack _savepoints = new();
 
-    // The results that the snapshot has given, while they are within the limits, until the leader has them. It compares them.
+    // The results that the snapshot has given, while they are within the limits. The leader compares them.
     private List<SeenResult> _reads = [];
     private Failure? _writeRefusal;
     private long _readBytes;
     private TimeSpan _readTime;
     private long? _basis;
+
+    // Null until a leader has answered, and once the transaction can no longer be resumed. Only its reserved bytes count as memory.
+    private TransactionHistory? _history;
+    private long _historyBytes;
 
     // The database that it belongs to; null until this node has it.
     private DatabaseId? _database;
@@ -136,6 +148,9 @@ internal sealed class Transaction(
 
     /// <summary>Whether the transaction has ended.</summary>
     public bool IsOver => _stage is not (Open or Committing);
+
+    /// <summary>Whether its client has sent nothing for <see cref="TransactionLimits.Idle"/>.</summary>
+    internal bool IsIdle => _progress is { IsRunning: false, Since: var since } && owner.Time.GetElapsedTime(since) > owner.Limits.Idle;
 
     /// <summary>Whether it has a snapshot on this node.</summary>
     internal bool IsReading => _place is OnSnapshot;
@@ -259,6 +274,40 @@ internal sealed class Transaction(
         }
     }
 
+    /// <summary>
+    /// Resumes the transaction at the current leader, if it has begun under an earlier one (docs/adr/0055). That also happens during a
+    /// commit, to keep the write lock. The commit is sent to the new leader only if it is certainly not in the log.
+    /// </summary>
+    internal void FollowLeader()
+    {
+        if (leaderCalls.Current is not var (leader, term) || _place is not OnLeader at || at.Term >= term)
+        {
+            return;
+        }
+
+        // The place comes first, because a statement must not be sent between the two.
+        var response = owner.Runtime.NewCompletion<Task<TransactionReply?>>();
+        var (left, request) = ((TransactionPlace)at, default(TransactionRequest));
+        lock (_lock)
+        {
+            if (IsOver || _history is null || _place is not OnLeader current || current.Term >= term)
+            {
+                return;
+            }
+
+            (left, request) = (current, _history.CreateRequest(term, owner.Limits.Timeout));
+            _place = new OnLeader(leader, term, RequestCount: 1) { Resumed = response.Task.Unwrap() };
+        }
+
+        Release(left);
+        response.SetResult(leaderCalls.SendAsync(leader, request));
+        if (IsOver)
+        {
+            // Its rollback may have overtaken this request, which would then be repeated for a long time.
+            leaderCalls.Abandon(leader, new(term, id, int.MaxValue, 0, null, null));
+        }
+    }
+
     /// <summary>Its id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, id);
 
@@ -297,8 +346,7 @@ internal sealed class Transaction(
     internal Failure? FindTimeout(Func<bool> isInTheWay)
     {
         var (progress, now) = (_progress, owner.Time.GetTimestamp());
-        var isIdle = !progress.IsRunning && owner.Time.GetElapsedTime(progress.Since, now) > owner.Limits.Idle;
-        return IsCounting(progress) ? owner.Limits.FindTimeout(isIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
+        return IsCounting(progress) ? owner.Limits.FindTimeout(IsIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
     }
 
     /// <summary>The error for a transaction whose token or database has ended.</summary>
@@ -538,7 +586,7 @@ internal sealed class Transaction(
             }
 
             // The list of reads is replaced, because a message may still refer to it.
-            (_reads, _savepoints, _progress) = ([], new(), _progress with { Sql = "" });
+            (_reads, _history, _savepoints, _progress) = ([], null, new(), _progress with { Sql = "" });
             (left, _place) = (_place, _place.WithoutResources());
             _memory.Dispose();
         }
@@ -549,7 +597,8 @@ internal sealed class Transaction(
             delegatedLocks.OnDifference(options.Database);
         }
 
-        if (to is not Committed && left is OnLeader leader)
+        // A resumed transaction may have been committed by the previous leader.
+        if (left is OnLeader leader && (to is not Committed || leader.Resumed is not null))
         {
             // This releases the write lock at once. It cannot undo a commit that the leader has already proposed.
             leaderCalls.Abandon(leader.Leader, new(leader.Term, id, int.MaxValue, 0, null, null));
@@ -560,20 +609,29 @@ internal sealed class Transaction(
     }
 
     /// <summary>Changes the place, and releases the resources of the previous one.</summary>
-    /// <returns>False if another thread has ended the transaction. The resources of the new place are then released instead.</returns>
-    private bool Relocate(TransactionPlace to)
+    /// <param name="to">The new place.</param>
+    /// <param name="from">The place at which a request was executed, or null.</param>
+    /// <param name="meanwhile">Runs under the lock if the place changes.</param>
+    /// <returns>False if another thread has ended the transaction, or has resumed it elsewhere than <paramref name="from"/>. The resources
+    /// of the new place are then released instead.</returns>
+    private bool Relocate(TransactionPlace to, TransactionPlace? from = null, Action? meanwhile = null)
     {
         var (left, isMoved) = (to, false);
         lock (_lock)
         {
-            if (!IsOver)
+            if (!IsOver && (from is null || ReferenceEquals(_place, from)))
             {
-                Invariant.Check(to is OnLeader || _place is not OnLeader { RequestCount: > 0 }, "a transaction stays with its leader");
+                Invariant.Check(to is OnLeader || _place is not OnLeader { RequestCount: > 0 }, "a transaction stays with a leader");
                 (left, _place, isMoved) = (_place, to, true);
+                meanwhile?.Invoke();
             }
         }
 
-        Release(left);
+        if (!ReferenceEquals(to, from))
+        {
+            Release(left);
+        }
+
         return isMoved;
     }
 
@@ -593,12 +651,21 @@ internal sealed class Transaction(
     /// <summary>Sends the commit as a write, to which the leader adds the statements.</summary>
     private async Task<WriteResult> ReplicateAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
+        // A commit that overtook the resumption would not find the transaction.
+        FollowLeader();
+        var deadline = owner.Time.DeadlineAfter(limit);
+        var (place, lost) = await AwaitResumptionAsync(deadline, cancellationToken);
+        if (lost is not null)
+        {
+            return new WriteResult.NotDone(lost);
+        }
+
         var commit = new WriteCommand
         {
             Database = options.Database,
             IsTransaction = true,
             Interactive = new(id),
-            Delegated = _place is WithDelegatedLock { Lock: var held } ? delegatedLocks.Return(held) : null,
+            Delegated = place is WithDelegatedLock { Lock: var held } ? delegatedLocks.Return(held) : null,
             IdempotencyKey = key,
             Caller = options.Caller,
         };
@@ -607,8 +674,7 @@ internal sealed class Transaction(
         limit += options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
         limit += commit.Delegated?.CheckTime + ReadCheckTime ?? TimeSpan.Zero;
         var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
-        Relocate(_place.WithoutResources());
-
+        Relocate(place.WithoutResources(), from: place);
         // The advice of these errors is meant for a write that can be sent again.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
         return
@@ -626,14 +692,98 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>Drops the reads, which the leader now has or will never get.</summary>
-    private void ForgetReads()
+    /// <summary>Drops the reads and the history, which no further leader will get. The caller holds the lock.</summary>
+    private void ForgetResults()
     {
-        lock (_lock)
+        _memory.Shrink(IsOver ? 0 : _readBytes + _historyBytes);
+        (_reads, _readBytes, _history, _historyBytes) = ([], 0, null, 0);
+    }
+
+    /// <summary>Adds a response of the leader to the history, or gives the history up. The caller holds the lock.</summary>
+    /// <param name="seen">The statement with its result; null if the request had none, or has only described it.</param>
+    private void Record(TransactionRequest request, TransactionReply? reply, SeenResult? seen, TimeSpan duration)
+    {
+        if (request.Start is { } start && reply?.Point is { } first)
         {
-            _memory.Shrink(IsOver ? 0 : _readBytes);
-            (_reads, _readBytes) = ([], 0);
+            _history = new(start, first, owner.Time);
         }
+
+        // After an error such as a timeout, this node cannot tell what the statement has left behind.
+        if (
+            _history is null
+            || reply?.Point is null
+            || (seen is not null && reply.Failure is { } error && !SeenResult.DependsOnData(error))
+        )
+        {
+            ForgetResults();
+            return;
+        }
+
+        _history.Point = reply.Point;
+        if (seen is not null)
+        {
+            // The first statement may have waited for the write lock.
+            _history.Add(seen, request.Start is null ? duration : TimeSpan.Zero);
+        }
+
+        // Half of a transaction's size fits into one message, even with three bytes per character.
+        if (
+            _history.IsTooLong
+            || _history.Bytes + _readBytes > owner.Limits.BytesMax / 2
+            || !_memory.TryGrow(_history.Bytes - _historyBytes)
+        )
+        {
+            ForgetResults();
+            return;
+        }
+
+        _historyBytes = _history.Bytes;
+    }
+
+    /// <summary>Waits until the transaction's leader has it.</summary>
+    /// <returns>Its place, and why it cannot continue there, or null.</returns>
+    private async ValueTask<(OnLeader Place, Failure? Failure)> AwaitResumptionAsync(Deadline deadline, CancellationToken cancellationToken)
+    {
+        // Another thread may end the transaction at any time, but that does not take its leader away.
+        var place = (OnLeader)_place;
+        while (place.Resumed is { } resumed)
+        {
+            using var timeout = deadline.CancelAfter(cancellationToken);
+            await ((Task)resumed).WaitAsync(timeout.Token).SuppressThrowing();
+            cancellationToken.ThrowIfCancellationRequested();
+            if ((resumed.IsCompleted ? await resumed : null) is { } reply)
+            {
+                return (place, reply.IsOver ? reply.Failure ?? Lost() : null);
+            }
+
+            if (!await TryFollowAsync(place, deadline, cancellationToken))
+            {
+                return (place, Lost());
+            }
+
+            place = (OnLeader)_place;
+        }
+
+        return (place, null);
+    }
+
+    /// <summary>
+    /// Waits for a leader after one has not answered. Returns whether the transaction is now being resumed at another one.
+    /// </summary>
+    private async Task<bool> TryFollowAsync(OnLeader silent, Deadline deadline, CancellationToken cancellationToken)
+    {
+        while (_history is not null && !deadline.HasPassed && await leaderCalls.LeaderAsync(deadline, cancellationToken) is var (_, term))
+        {
+            FollowLeader();
+
+            // The new leader may already be gone again.
+            if (Term > silent.Term || term <= silent.Term)
+            {
+                break;
+            }
+        }
+
+        return !IsOver && Term > silent.Term;
     }
 
     /// <summary>Notes a result from the snapshot, which must be the same when the transaction writes.</summary>
@@ -658,7 +808,7 @@ internal sealed class Transaction(
                 : null;
             if (_writeRefusal is not null)
             {
-                ForgetReads();
+                ForgetResults();
             }
             else if (!IsOver)
             {
@@ -743,8 +893,12 @@ internal sealed class Transaction(
                     return Over(refusal);
                 }
 
-                // Another thread may end the transaction at any time, but that does not take its leader away.
-                var place = (OnLeader)_place;
+                var (place, lost) = await AwaitResumptionAsync(deadline, cancellationToken);
+                if (lost is not null)
+                {
+                    return Over(lost);
+                }
+
                 var (leader, term, number) = (place.Leader, place.Term, place.RequestCount + 1);
                 var start = number == 1 ? CreateStart() : null;
                 var request = new TransactionRequest(term, id, number, (int)deadline.Remaining.TotalMilliseconds, start, statement)
@@ -756,12 +910,18 @@ internal sealed class Transaction(
                 {
                     case WithDelegatedLock { Lock: var held }:
                         var begun = owner.Time.GetTimestamp();
-                        if (await delegatedLocks.TryRunAsync(held, request, cancellationToken) is { } outcome)
+                        if (await delegatedLocks.TryRunAsync(held, request, cancellationToken) is var (outcome, answered))
                         {
-                            _leaderTime += owner.Time.GetElapsedTime(begun);
-                            return outcome;
-                        }
+                            var time = owner.Time.GetElapsedTime(begun);
+                            _leaderTime += time;
+                            if (Relocate(place, from: place, () => Remember(answered, time)))
+                            {
+                                return outcome;
+                            }
 
+                            // The transaction has ended, or was resumed without this statement.
+                            continue;
+                        }
                         var remainingMs = (int)deadline.Remaining.TotalMilliseconds;
                         request = request with { RemainingMs = remainingMs, Delegated = delegatedLocks.Return(held) };
                         break;
@@ -786,7 +946,8 @@ internal sealed class Transaction(
 
                 var started = owner.Time.GetTimestamp();
                 var reply = await leaderCalls.SendAsync(leader, request).WaitAsync(cancellationToken);
-                _leaderTime += request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
+                var duration = request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
+                _leaderTime += duration;
                 if (reply is null && start is not null && !deadline.HasPassed && Relocate(new Nowhere()))
                 {
                     // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader
@@ -794,15 +955,23 @@ internal sealed class Transaction(
                     continue;
                 }
 
-                if (start is not null)
+                if (reply is null && start is null && await TryFollowAsync(place, deadline, cancellationToken))
                 {
-                    ForgetReads();
+                    continue;
                 }
 
                 var delegatedLock = reply?.Grant is { } grant ? delegatedLocks.Begin(start!, grant) : null;
-                Relocate(
-                    delegatedLock is null ? new OnLeader(leader, term, number) : new WithDelegatedLock(leader, term, number, delegatedLock)
-                );
+                var seen =
+                    request is { Statement: not null, Describes: false } && reply is { Point: not null } ? Digest(statement!, reply) : null;
+                var next = delegatedLock is null
+                    ? new OnLeader(leader, term, number) { Resumed = place.Resumed }
+                    : new WithDelegatedLock(leader, term, number, delegatedLock);
+                if (!Relocate(next, from: place, () => Record(request, reply, seen, duration)) && !IsOver)
+                {
+                    // The new leader has got the history without this statement, so the client must not see the old leader's result.
+                    continue;
+                }
+
                 if (delegatedLock is not null && statement is not null)
                 {
                     // The request has only asked for the write lock, so the statement has not run yet.
@@ -825,7 +994,26 @@ internal sealed class Transaction(
         }
 
         StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
+
+        // The delegated lock has reserved the memory.
+        void Remember(SeenResult? seen, TimeSpan time)
+        {
+            if (seen is not null)
+            {
+                _history?.Add(seen, time);
+            }
+        }
     }
+
+    /// <summary>What the client learns from the leader's response to a statement.</summary>
+    private SeenResult Digest(Statement statement, TransactionReply reply) =>
+        new(
+            statement,
+            SeenResult.DigestOf(
+                options.HidesIds && reply.Result is { } result ? result with { LastInsertId = 0 } : reply.Result,
+                reply.Failure
+            )
+        );
 
     /// <summary>Waits for a leader, and makes it the transaction's place. Returns the reason for a failure, or null.</summary>
     private async Task<Failure?> ChooseLeaderAsync(Deadline deadline, CancellationToken cancellationToken) =>

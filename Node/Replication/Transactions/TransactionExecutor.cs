@@ -28,11 +28,31 @@ internal sealed class TransactionExecutor(
                 + "transaction was rolled back; run it again from the beginning."
         );
 
-    /// <summary>The journal of a transaction that has at most read from a snapshot so far.</summary>
+    /// <summary>The error for a transaction whose database was dropped or restored.</summary>
+    public static Failure Replaced(string database) =>
+        new(
+            FailureCode.TransactionLost,
+            $"The database \"{database}\" was dropped or replaced in the meantime. The transaction was rolled back; begin it again."
+        );
+
+    /// <summary>The journal of a transaction of which this node has executed no write yet.</summary>
     /// <param name="isOnOrigin">Whether this is the client's node, which has answered those reads.</param>
-    public static TransactionJournal NewJournal(TransactionStart start, TransactionContext context, bool isOnOrigin)
+    /// <param name="resumed">Its further statements under an earlier leader, or null.</param>
+    public static TransactionJournal NewJournal(
+        TransactionStart start,
+        TransactionContext context,
+        bool isOnOrigin,
+        DelegatedWork? resumed = null
+    )
     {
-        var content = new TransactionJournal(context, start.Rules) { BasisIndex = start.BasisIndex, IsBasisLocal = isOnOrigin };
+        var content = new TransactionJournal(context, start.Rules)
+        {
+            BasisIndex = start.BasisIndex,
+            IsBasisLocal = isOnOrigin,
+            IsResumed = resumed is not null,
+            Unchecked = new(resumed?.Statements ?? []),
+            Master = resumed?.Master,
+        };
         foreach (var read in start.Reads)
         {
             content.AddRead(read);
@@ -63,7 +83,13 @@ internal sealed class TransactionExecutor(
             return new(null, DatabaseSet.NoSuchDatabase(start.Database), IsOver: true);
         }
 
-        if (request.Statement is not { } statement)
+        if (request.Resumption is { Point.Position: var position } && databases.IsReplacedAfter(start.Database, position.Value))
+        {
+            // The results could be equal by chance, but the transaction belongs to other data.
+            return new(null, Replaced(start.Database), IsOver: true);
+        }
+
+        if (request.Statement is null && !content.HasUnchecked)
         {
             return new(null, null);
         }
@@ -87,6 +113,7 @@ internal sealed class TransactionExecutor(
         using var lease = databases.LeaseForWriting(start.Database);
         var outcome =
             content.HasUnchecked && lease.Writer.Check(content, rights, limit) is { IsOver: true } lost ? lost
+            : request.Statement is not { } statement ? new(null, null)
             : FindExcess(content, statement) is { } excess ? new(null, excess)
             : request.Describes ? lease.Writer.Describe(content, statement, rights, limit)
             : lease.Writer.Step(content, statement, rights, limit);

@@ -30,9 +30,14 @@ internal sealed class TransactionRegistry(
 {
     private readonly ConcurrentDictionary<Guid, Transaction> _transactions = [];
     private readonly SharedLimit _limit = new(limits.CountMax);
+    private volatile bool _isClosed;
+    private Deadline? _drainDeadline;
 
     /// <summary>Settings.</summary>
     public TransactionLimits Limits => limits;
+
+    /// <inheritdoc cref="NodeRuntime"/>
+    public NodeRuntime Runtime => runtime;
 
     /// <summary>The clock.</summary>
     public TimeProvider Time => runtime.Time;
@@ -50,7 +55,7 @@ internal sealed class TransactionRegistry(
     /// <returns>Null and the reason if this node accepts no more transactions.</returns>
     public Transaction? Open(TransactionOptions transaction, out Failure? failure)
     {
-        failure = availability.Refusal(transaction.Database)
+        failure = (_isClosed ? NodeAvailability.Stopping : availability.Refusal(transaction.Database))
             ?? (
                 !_limit.TryTake(transaction.Token?.Share)
                     ? new(
@@ -85,6 +90,31 @@ internal sealed class TransactionRegistry(
         return opened;
     }
 
+    /// <summary>
+    /// Refuses new transactions, and waits until the open ones have ended, at most for <see cref="TransactionLimits.DrainTimeout"/>. It
+    /// does not wait for idle clients, which may have crashed.
+    /// </summary>
+    /// <param name="cancellationToken">Ends the wait without an exception.</param>
+    /// <returns>The number of transactions that are still open.</returns>
+    public async Task<int> DrainAsync(CancellationToken cancellationToken)
+    {
+        // An application drains its node before it stops it, and the two waits share one limit.
+        _isClosed = true;
+        var deadline = _drainDeadline ??= runtime.Time.DeadlineAfter(limits.DrainTimeout);
+        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10), runtime.Time);
+        while (
+            _transactions.Values.Any(open => !open.IsIdle)
+            && !deadline.HasPassed
+            && !availability.IsStopping
+            && !cancellationToken.IsCancellationRequested
+        )
+        {
+            await timer.WaitForNextTickAsync(CancellationToken.None);
+        }
+
+        return _transactions.Count;
+    }
+
     /// <summary>Removes a transaction that has ended.</summary>
     public void Forget(Transaction transaction)
     {
@@ -103,6 +133,18 @@ internal sealed class TransactionRegistry(
         }
     }
 
+    /// <summary>
+    /// Resumes the transactions of earlier terms at the current leader. That does not wait for their clients, because a new leader soon
+    /// executes the writes that have waited for their locks.
+    /// </summary>
+    public void FollowLeader()
+    {
+        foreach (var (_, transaction) in _transactions)
+        {
+            transaction.FollowLeader();
+        }
+    }
+
     /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
@@ -113,6 +155,7 @@ internal sealed class TransactionRegistry(
                 transaction.TryRollBack(Transaction.Refused(refusal));
             }
 
+            transaction.FollowLeader();
             transaction.ReportProgress();
         }
 

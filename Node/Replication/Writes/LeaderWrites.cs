@@ -50,6 +50,12 @@ internal sealed class LeaderWrites(
     /// <inheritdoc cref="WriteScheduler.LeadershipChanged"/>
     public void LeadershipChanged(Leadership leadership)
     {
+        if (!leadership.IsLeader)
+        {
+            // First, or a statement that the scheduler interrupts would tell its node that the transaction is over.
+            transactions.Lead(term: null);
+        }
+
         scheduler.LeadershipChanged(leadership);
         transactions.Lead(leadership.IsLeader ? leadership.Term : null);
     }

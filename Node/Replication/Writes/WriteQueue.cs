@@ -165,7 +165,10 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     }
 
     /// <summary>Queues a transaction to wait for the write lock, unless this node no longer leads its term.</summary>
-    public void RequestLock(LeaderTransaction transaction, Term term)
+    /// <param name="transaction">The transaction.</param>
+    /// <param name="term">The term of its request.</param>
+    /// <param name="isFirst">Whether it overtakes all that wait, because it had the write lock under the previous leader.</param>
+    public void RequestLock(LeaderTransaction transaction, Term term, bool isFirst = false)
     {
         lock (_lock)
         {
@@ -174,14 +177,13 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 return;
             }
 
-            LaneOf(transaction.Start.Database)
-                .Add(
-                    new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0)
-                    {
-                        LockRequester = transaction,
-                        ArrivedAt = time.GetTimestamp(),
-                    }
-                );
+            var lane = LaneOf(transaction.Start.Database);
+            var place = new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0)
+            {
+                LockRequester = transaction,
+                ArrivedAt = time.GetTimestamp(),
+            };
+            (isFirst ? (Action<QueuedWrite>)lane.PutBack : lane.Add)(place);
         }
     }
 
@@ -196,7 +198,19 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             lane.Remove(lane.Writes.First!);
-            return lane.LockHolder = transaction;
+            lane.LockHolder = transaction;
+
+            // The commit of a resumed transaction may be here already, behind writes that must now wait for it.
+            if (
+                transaction.Stage.Request?.Resumption is not null
+                && lane.Find(write => write.Command.Interactive?.Transaction == transaction.Id) is { } commit
+            )
+            {
+                lane.Remove(commit);
+                lane.Add(commit.Value);
+            }
+
+            return transaction;
         }
     }
 

@@ -157,6 +157,11 @@ internal sealed class WriteScheduler
             _membership = null;
             _discarded.Clear();
             Interrupt(step => step is WriteStep.Execute or WriteStep.Transact);
+            foreach (var lane in _lanes.All)
+            {
+                // Transactions are resumed before their commits, and before the writes that could make them fail.
+                lane.HasTransacted = false;
+            }
         }
 
         _leadership = leadership;

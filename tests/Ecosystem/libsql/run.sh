@@ -22,5 +22,6 @@ trap 'rm -rf "$data"' EXIT
 ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
   sh -c "node clients.mjs && node failover.mjs && node sqlite-vec.mjs '$data' && node migrations.mjs '$data'"
 node restarts.mjs "$data"
+node continuity.mjs "$data" "$(free_port)"
 node routes.mjs
 node move.mjs "$data"

@@ -45,6 +45,12 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
 
     private void OnSending(Letter letter)
     {
+        if (letter.Message is TransactionRequest { Resumption: not null, Transaction: var resumed })
+        {
+            // The next leader gets the results that the client has really seen.
+            _falsified.Remove(resumed);
+        }
+
         var (id, work) = letter.Message switch
         {
             ForwardedWrite { Command: { Interactive: { } context } commit } => (context.Transaction, commit.Delegated),

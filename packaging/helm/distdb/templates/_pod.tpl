@@ -69,7 +69,7 @@ template:
     # Otherwise, Kubernetes sets DISTDB_PORT to the URL of a service with the name distdb.
     enableServiceLinks: false
     serviceAccountName: {{ .Release.Name | quote }}
-    # Enough for the pause, the last requests, and leaving the cluster.
+    # Enough for the pause, the last transactions and requests, and leaving the cluster.
     terminationGracePeriodSeconds: 60
     securityContext:
       runAsNonRoot: true

@@ -1,0 +1,215 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Scenarios;
+
+/// <summary>A client of node 1 has an open transaction when the leader, node 0, is replaced by node 2.</summary>
+public sealed class ResumptionTests
+{
+    private const string Insert = "INSERT INTO t VALUES (random()) RETURNING rowid, n, strftime('%f')";
+    private const string Increment = "UPDATE t SET n = n + 1";
+
+    private static readonly TimeSpan _limit = TimeSpan.FromSeconds(30);
+    private static readonly TransactionOptions _immediate = new()
+    {
+        Database = "a",
+        Mode = TransactionMode.Immediate,
+        Client = "127.0.0.1",
+    };
+
+    [ScenarioTheory]
+    [InlineData(nameof(TransactionMode.Immediate), false)]
+    [InlineData(nameof(TransactionMode.Concurrent), false)]
+    [InlineData(nameof(TransactionMode.Deferred), false)]
+    [InlineData(nameof(TransactionMode.Deferred), true)]
+    public async Task It_continues_with_its_time_random_values_errors_and_savepoints(string mode, bool locks)
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(
+            cluster,
+            _immediate with
+            {
+                Mode = Enum.Parse<TransactionMode>(mode),
+                LocksAtFirstWrite = locks,
+            },
+            "SELECT n FROM t"
+        );
+        var inserted = (await RunAsync(transaction, Insert)).Rows!.Rows[0][1].Integer;
+        (await transaction.RunAsync(ScenarioCluster.Sql("INSERT INTO t SELECT json('{')"), _limit, default)).Failure.Should().NotBeNull();
+        await RunAsync(transaction, "SAVEPOINT s");
+        await RunAsync(transaction, "DELETE FROM t");
+
+        await FailOverAsync(cluster);
+
+        await RunAsync(transaction, "ROLLBACK TO s");
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        (await ValuesAsync(cluster)).Should().Equal(0, inserted);
+    }
+
+    [ScenarioTheory]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task It_survives_if_its_own_node_loses_or_gains_the_leadership(int node)
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = cluster[node].Transactions.Open(_immediate, out _)!;
+        (await transaction.BeginAsync(_limit, default)).Should().BeNull();
+        await RunAsync(transaction, Increment);
+
+        await cluster.ElectAsync(2);
+        await RunAsync(transaction, Increment);
+        await cluster.ElectAsync(1);
+
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        (await ValuesAsync(cluster)).Should().Equal(2);
+    }
+
+    [ScenarioTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_holder_of_the_write_lock_comes_before_the_writers_that_have_waited(bool isCommitting)
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate, "INSERT INTO t VALUES (1) RETURNING rowid");
+        var waiting = cluster[2].WriteAsync("a", [ScenarioCluster.Sql("INSERT INTO t VALUES (2)")], false, null, default);
+        cluster.Network.Drop(letter => letter is { From: 1, To: 0 });
+        var commit = isCommitting ? transaction.CommitAsync(_limit, default) : null;
+
+        await FailOverAsync(cluster);
+        await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);
+
+        (await (commit ?? transaction.CommitAsync(_limit, default))).Should().BeOfType<WriteResult.Done>();
+        (await waiting).Should().BeOfType<WriteResult.Done>();
+        (await ValuesAsync(cluster)).Should().Equal(0, 1, 2);
+    }
+
+    [Scenario]
+    public async Task A_commit_that_is_in_the_log_is_not_doubled_and_releases_the_write_lock()
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate, Increment);
+        var last = cluster[2].Monitor.View.LastLogIndex;
+        cluster.Network.Drop(letter => letter is { From: 0, To: 1 } or { From: 2, To: 0 });
+        var commit = transaction.CommitAsync(_limit, default);
+        await cluster.UntilAsync(() => cluster[2].Monitor.View.LastLogIndex > last, "node 2 has the commit");
+
+        await FailOverAsync(cluster);
+
+        (await commit).Should().BeOfType<WriteResult.Done>();
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
+        (await ValuesAsync(cluster)).Should().Equal(2);
+    }
+
+    [Scenario]
+    public async Task A_statement_whose_answer_is_lost_with_the_leader_is_executed_once()
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate with { Mode = TransactionMode.Concurrent }, Increment);
+        using var replies = cluster.Network.Hold(letter => letter is { From: 0, Message: TransactionReply });
+        var running = RunAsync(transaction, Increment);
+        await cluster.UntilAsync(() => replies.Count > 0, "the leader has executed it");
+
+        await FailOverAsync(cluster);
+        replies.Release();
+
+        await running;
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        (await ValuesAsync(cluster)).Should().Equal(2);
+    }
+
+    [ScenarioTheory]
+    [InlineData("write", "another result on the new leader")]
+    [InlineData("restore", "dropped or replaced")]
+    [InlineData("recreate", "dropped")]
+    public async Task It_is_lost_if_the_data_has_changed_before_it_arrives(string change, string reason)
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate, $"{Increment} RETURNING n");
+        using (cluster.Network.Drop(letter => letter.Message is TransactionRequest))
+        {
+            await cluster.ElectAsync(2);
+            await (
+                change switch
+                {
+                    "write" => TenantCluster.DoAsync(cluster, 2, "a", "UPDATE t SET n = 5"),
+                    "restore" => TenantCluster.RestoreAsync(cluster, "b", "a"),
+                    _ => TenantCluster.RecreateAsync(cluster, "a"),
+                }
+            );
+        }
+
+        var result = await transaction.CommitAsync(_limit, default);
+
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain(reason);
+        (await ValuesAsync(cluster)).Should().Equal(change == "write" ? 5 : 0);
+        cluster.Messages.Should().NotContain(message => message.Contains("differs from another node's"));
+    }
+
+    [Scenario]
+    public async Task Its_time_limit_does_not_begin_again()
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate with { Duration = TimeSpan.FromSeconds(3) }, Increment);
+        await Task.Delay(TimeSpan.FromSeconds(2.5), cluster.Time);
+        await cluster.ElectAsync(2);
+
+        await TenantCluster.DoAsync(cluster, 2, "a", "UPDATE t SET n = 5").WaitAsync(TimeSpan.FromSeconds(1.5), cluster.Time);
+
+        var result = await transaction.CommitAsync(_limit, default);
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.TransactionTimeout);
+    }
+
+    [Scenario]
+    public async Task A_node_that_stops_refuses_new_transactions_and_waits_for_the_active_ones()
+    {
+        await using var cluster = await StartAsync();
+        using var idle = await BeginAsync(cluster, _immediate with { Database = "b" }, Increment);
+        await Task.Delay(TimeSpan.FromSeconds(6), cluster.Time);
+        using var active = await BeginAsync(cluster, _immediate, Increment);
+
+        cluster[1].BeginDrain();
+        var draining = cluster[1].Transactions.DrainAsync(default);
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+
+        (cluster[1].Readiness.IsReady, draining.IsCompleted).Should().Be((false, false));
+        cluster[1].Transactions.Open(_immediate, out var refusal).Should().BeNull();
+        refusal!.Detail.Should().Contain("use another node");
+        (await active.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        (await draining.WaitAsync(TimeSpan.FromSeconds(0.1), cluster.Time)).Should().Be(1);
+    }
+
+    private static Task<ScenarioCluster> StartAsync() => TenantCluster.StartAsync(ScenarioCluster.Options);
+
+    private static async Task FailOverAsync(ScenarioCluster cluster)
+    {
+        await cluster.CrashAsync(0);
+        await cluster.ElectAsync(2);
+    }
+
+    private static async Task<Transaction> BeginAsync(ScenarioCluster cluster, TransactionOptions options, string first)
+    {
+        var transaction = cluster[1].Transactions.Open(options, out _)!;
+        (await transaction.BeginAsync(_limit, isStatementNext: true, default)).Should().BeNull();
+        await RunAsync(transaction, first);
+        return transaction;
+    }
+
+    private static async Task<StatementResult> RunAsync(Transaction transaction, string sql)
+    {
+        var outcome = await transaction.RunAsync(ScenarioCluster.Sql(sql), _limit, default);
+        outcome.Failure.Should().BeNull();
+        return outcome.Result!;
+    }
+
+    private static async Task<IEnumerable<long>> ValuesAsync(ScenarioCluster cluster) =>
+        (await TenantCluster.QueryAsync(cluster, 2, "a"))
+            .Should()
+            .BeOfType<QueryResult.Done>()
+            .Subject.Rows.Rows.Select(row => row[0].Integer);
+}
