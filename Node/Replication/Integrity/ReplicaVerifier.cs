@@ -338,7 +338,16 @@ internal sealed class ReplicaVerifier(
     {
         try
         {
-            await runner.Start(runner.Create(plan));
+            var answer = await runner.Start(runner.Create(plan));
+            if (
+                plan.Source is not null
+                && answer is VerifyAnswer.Done { Result: var result }
+                && result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent)
+            )
+            {
+                // The slowest node may be the one that differs.
+                Suspect(plan.Databases[0]);
+            }
         }
         finally
         {
