@@ -79,7 +79,7 @@ public sealed class ExtensionTests : IAsyncLifetime
         await cluster.WaitUntilAsync("the node gives up", () =>
             cluster[2].Log.Contains("stopped repairing itself", StringComparison.Ordinal)
         );
-        (cluster[2].Log.Split("the copy is installed").Length - 1).Should().Be(3);
+        (cluster[2].Log.Split("the copy is installed").Length - 1).Should().Be(4, "the copy after the lost vote does not count");
         (await cluster[2].GetAsync("/status")).Text.Should().Contain("3 copies in a row were bad");
         (await cluster[2].IsReadyAsync()).Should().BeFalse();
         (await cluster[1].ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);
