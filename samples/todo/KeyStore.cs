@@ -27,6 +27,11 @@ sealed class KeyStore(IServiceScopeFactory scopes) : IXmlRepository
         scope
             .ServiceProvider.GetRequiredService<Todos>()
             .Database.ExecuteSql($"INSERT OR IGNORE INTO Keys (Id, Xml) VALUES ({id}, {element.ToString()})");
+        if (id is null)
+        {
+            // A revocation has taken the next id.
+            GetAllElements();
+        }
     }
 }
 
