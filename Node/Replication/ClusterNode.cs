@@ -300,6 +300,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _sqlite.Sweep(Readiness.IsReady);
         _masterRole.Sweep(Readiness.IsReady);
         _statistics.Sweep(Readiness.IsReady && Topology.Master == Id);
-        _readinessLog.Sweep();
+        if (!_replica.State.IsDraining)
+        {
+            _readinessLog.Sweep();
+        }
     }
 }

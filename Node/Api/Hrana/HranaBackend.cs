@@ -34,6 +34,9 @@ internal sealed class HranaBackend(
     /// <summary>Decides whether a client is still accepted.</summary>
     public Authority Authority => authority;
 
+    /// <inheritdoc cref="TransactionRegistry.IsClosed"/>
+    public bool IsStopping => transactions.IsClosed;
+
     /// <summary>Explains a rejected schema change.</summary>
     public SchemaGate Schema { get; } = new(topology);
 

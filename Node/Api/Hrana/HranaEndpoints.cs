@@ -6,6 +6,7 @@ using DistDb.Node.Api.Sessions;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Replication;
 
 namespace DistDb.Node.Api.Hrana;
 
@@ -119,6 +120,12 @@ internal static class HranaEndpoints
                 // The same text is another token now, so the transaction has the wrong permissions.
                 kept.Dispose();
                 kept = null;
+            }
+
+            if (backend.IsStopping && kept is null && baton.Transaction != SessionState.InTransaction)
+            {
+                // If only its BEGIN failed, the rest of a pipeline would be committed statement by statement. And a proxy can repeat this.
+                throw new RequestRejectedException(NodeAvailability.Stopping);
             }
 
             var stream = kept ?? new(backend, store, database, request.Access.Token, baton) { UnknownOutcome = unknown };

@@ -28,6 +28,9 @@ internal sealed class TransactionRegistry(
     NodeRuntime runtime
 )
 {
+    /// <summary>Without a leader for this long, a majority is probably down.</summary>
+    private static readonly TimeSpan _electionMax = TimeSpan.FromSeconds(2);
+
     private readonly ConcurrentDictionary<Guid, Transaction> _transactions = [];
     private readonly SharedLimit _limit = new(limits.CountMax);
     private volatile bool _isClosed;
@@ -41,6 +44,9 @@ internal sealed class TransactionRegistry(
 
     /// <summary>The clock.</summary>
     public TimeProvider Time => runtime.Time;
+
+    /// <summary>Whether new transactions are refused, because the node stops.</summary>
+    public bool IsClosed => _isClosed;
 
     /// <summary>The open transactions.</summary>
     public IEnumerable<ActivityItem> List() => _transactions.Values.Select(t => t.Describe(self));
@@ -92,7 +98,7 @@ internal sealed class TransactionRegistry(
 
     /// <summary>
     /// Refuses new transactions, and waits until the open ones have ended, at most for <see cref="TransactionLimits.DrainTimeout"/>. It
-    /// does not wait for idle clients, which may have crashed.
+    /// waits neither for idle clients, which may have crashed, nor for a majority that is down.
     /// </summary>
     /// <param name="cancellationToken">Ends the wait without an exception.</param>
     /// <returns>The number of transactions that are still open.</returns>
@@ -102,17 +108,17 @@ internal sealed class TransactionRegistry(
         _isClosed = true;
         var deadline = _drainDeadline ??= runtime.Time.DeadlineAfter(limits.DrainTimeout);
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10), runtime.Time);
-        while (
-            _transactions.Values.Any(open => !open.IsIdle)
-            && !deadline.HasPassed
-            && !availability.IsStopping
-            && !cancellationToken.IsCancellationRequested
-        )
+        var leaderlessEnd = runtime.Time.DeadlineAfter(_electionMax);
+        while (_transactions.Values.Any(open => !open.IsIdle) && !IsOver())
         {
+            leaderlessEnd = leaderCalls.Current is null ? leaderlessEnd : runtime.Time.DeadlineAfter(_electionMax);
             await timer.WaitForNextTickAsync(CancellationToken.None);
         }
 
         return _transactions.Count;
+
+        bool IsOver() =>
+            deadline.HasPassed || leaderlessEnd.HasPassed || availability.IsStopping || cancellationToken.IsCancellationRequested;
     }
 
     /// <summary>Removes a transaction that has ended.</summary>
