@@ -16,6 +16,7 @@ internal sealed class DatabaseList
     // The entry that has last restored each database in this process. After a restart, a late vote about the content before can still
     // cause a pause or a needless repair, but no loss.
     private readonly ConcurrentDictionary<string, long> _restored = [];
+    private long _resetAt;
     private volatile ImmutableDictionary<string, long> _created = [];
     private volatile ImmutableSortedSet<string> _names = [];
     private volatile ImmutableHashSet<string> _withoutForeignKeys = [];
@@ -44,6 +45,10 @@ internal sealed class DatabaseList
     /// <inheritdoc cref="DatabaseSet.IsReplacedAfter"/>
     public bool IsReplacedAfter(string name, long index) => CreationOf(name) > index || _restored.GetValueOrDefault(name) > index;
 
+    /// <inheritdoc cref="DatabaseSet.MayBeReplacedAfter"/>
+    public bool MayBeReplacedAfter(string name, long index) =>
+        IsReplacedAfter(name, index) || (PositionOf(name) != index && Interlocked.Read(ref _resetAt) > index);
+
     /// <summary>Notes that an entry has restored a database.</summary>
     public void SetRestored(string name, long index) => _restored[name] = index;
 
@@ -68,8 +73,11 @@ internal sealed class DatabaseList
         _synced.Where(file => HasFile(file.Key)).OrderBy(file => file.Key, StringComparer.Ordinal).ToDictionary();
 
     /// <summary>Replaces the list with the stored one. No position is known then.</summary>
-    public void Reset(IReadOnlyList<RegisteredDatabase> databases)
+    /// <param name="databases">The stored list.</param>
+    /// <param name="index">The last entry of the cluster's file.</param>
+    public void Reset(IReadOnlyList<RegisteredDatabase> databases, long index)
     {
+        Interlocked.Exchange(ref _resetAt, index);
         _positions.Clear();
         _synced.Clear();
         _restored.Clear();

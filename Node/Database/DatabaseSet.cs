@@ -144,6 +144,14 @@ internal sealed class DatabaseSet : IDisposable
     public bool IsReplacedAfter(string name, long index) => _list.IsReplacedAfter(name, index);
 
     /// <summary>
+    /// Like <see cref="IsReplacedAfter"/>, but also true if the database has changed since, and this node cannot tell how: it knows no
+    /// restore from before its start or its last snapshot. Thread safe.
+    /// </summary>
+    /// <param name="name">The database.</param>
+    /// <param name="index">An earlier <see cref="PositionOf"/> it.</param>
+    public bool MayBeReplacedAfter(string name, long index) => _list.MayBeReplacedAfter(name, index);
+
+    /// <summary>
     /// Whether a file that existed at an entry was certainly dropped since. False if this node is only too far behind to have it. Thread
     /// safe.
     /// </summary>

@@ -304,11 +304,12 @@ internal sealed record TransactionStart(string Database, Caller Caller, Transact
 internal sealed record LockGrant(LogIndex Position, TransactionContext Context);
 
 /// <summary>What only the leader knows about a transaction, and the next leader needs to resume it (docs/adr/0055).</summary>
-/// <param name="Position">The last entry that had changed the database when the transaction began. A later restore ends it.</param>
+/// <param name="Position">The last entry that had changed the database at its last statement. A later restore ends it.</param>
 /// <param name="Context">The transaction's time and seed.</param>
 /// <param name="HasWriteLock">Whether other writers wait for it.</param>
 /// <param name="Master">The master if the client has sent one of the statements to it; otherwise null.</param>
-internal sealed record ResumePoint(LogIndex Position, TransactionContext Context, bool HasWriteLock, int? Master);
+/// <param name="SpentMs">The time that its statements have taken on leaders, in milliseconds.</param>
+internal sealed record ResumePoint(LogIndex Position, TransactionContext Context, bool HasWriteLock, int? Master, int SpentMs);
 
 /// <summary>A transaction that has begun under an earlier leader (docs/adr/0055).</summary>
 /// <param name="Point">The last one that its node has received.</param>

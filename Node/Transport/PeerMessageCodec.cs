@@ -60,7 +60,7 @@ namespace DistDb.Node.Transport;
 /// 44 LockGrant              as 29, then position time-ms seed:8 bytes
 /// 45 QualifiedVote          as 34, then kind:byte
 /// 46 ResumeRequest          as 28, then point work age-ms
-///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none)
+///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none) spent-ms
 /// 47 ResumableReply         as 29, then point is-grant:bool
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
@@ -317,10 +317,17 @@ internal static class PeerMessageCodec
         writer.WriteFixed64(point.Context.Seed);
         writer.WriteBool(point.HasWriteLock);
         writer.WriteSigned(point.Master ?? -1);
+        writer.WriteSigned(point.SpentMs);
     }
 
     private static ResumePoint ReadPoint(ref WireReader reader, Guid transaction) =>
-        new(ReadIndex(ref reader), new(transaction, reader.ReadSigned(), reader.ReadFixed64()), reader.ReadBool(), ReadMaster(ref reader));
+        new(
+            ReadIndex(ref reader),
+            new(transaction, reader.ReadSigned(), reader.ReadFixed64()),
+            reader.ReadBool(),
+            ReadMaster(ref reader),
+            reader.ReadInt32()
+        );
 
     private static int? ReadMaster(ref WireReader reader) => reader.ReadSigned() is >= 0 and <= int.MaxValue and var id ? (int)id : null;
 

@@ -124,7 +124,7 @@ public sealed class ResumptionTests
     }
 
     [ScenarioTheory]
-    [InlineData("write", "another result on the new leader")]
+    [InlineData("write", "was written before")]
     [InlineData("restore", "dropped or replaced")]
     [InlineData("recreate", "dropped")]
     public async Task It_is_lost_if_the_data_has_changed_before_it_arrives(string change, string reason)
@@ -149,6 +149,23 @@ public sealed class ResumptionTests
         result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain(reason);
         (await ValuesAsync(cluster)).Should().Equal(change == "write" ? 5 : 0);
         cluster.Messages.Should().NotContain(message => message.Contains("differs from another node's"));
+    }
+
+    [Scenario]
+    public async Task It_does_not_outlive_a_restore_that_the_new_leader_has_applied_before_its_restart()
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate with { Mode = TransactionMode.Concurrent }, Increment);
+        await TenantCluster.RestoreAsync(cluster, "b", "a");
+        await cluster.SettleAsync();
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+
+        await FailOverAsync(cluster);
+
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.NotDone>();
+        (await ValuesAsync(cluster)).Should().Equal(0);
     }
 
     [Scenario]

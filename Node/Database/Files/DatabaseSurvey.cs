@@ -35,7 +35,7 @@ internal sealed class DatabaseSurvey(
     {
         var cluster = databases.Cluster;
         var registered = cluster.Cluster!.Registry.Read();
-        list.Reset(registered);
+        list.Reset(registered, cluster.AppliedIndex);
         // If a file is damaged, this tells how new its replacement must be.
         foreach (var (name, synced) in checkpoint.Positions.Where(file => list.HasFile(file.Key)))
         {

@@ -41,8 +41,8 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     internal static Failure Overtaken { get; } =
         new(
             FailureCode.TransactionLost,
-            "The leader changed during the transaction, and one of its statements had another result on the new leader. The transaction "
-                + "was rolled back; run it again from the beginning."
+            "The leader changed during the transaction, and the database was written before the new leader could resume it. The "
+                + "transaction was rolled back; run it again from the beginning."
         );
 
     /// <summary>Whether it has begun under an earlier leader, so that others may have written since its unchecked statements.</summary>

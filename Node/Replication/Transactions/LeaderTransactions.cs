@@ -637,7 +637,7 @@ internal sealed class LeaderTransactions(
     )
     {
         var (start, content) = (transaction.Start, transaction.Content ?? Begin(transaction, request.Resumption));
-        content.HasWriteLock = hasWriteLock;
+        (content.HasWriteLock, transaction.Position) = (hasWriteLock, new(databases.PositionOf(start.Database)));
         return executor.Execute(start, transaction.Origin, content, request, transaction.RequestDeadline.Remaining, interruption);
     }
 
@@ -645,7 +645,6 @@ internal sealed class LeaderTransactions(
     {
         var context = resumption?.Point.Context ?? new(transaction.Id, NextTimeMs(), runtime.NextRandom());
         transaction.BegunAt = runtime.Time.GetTimestamp() - ((resumption?.AgeMs ?? 0) * runtime.Time.TimestampFrequency / 1000);
-        transaction.Position = new(databases.PositionOf(transaction.Start.Database));
         return transaction.Content = TransactionExecutor.NewJournal(
             transaction.Start,
             context,
@@ -664,7 +663,13 @@ internal sealed class LeaderTransactions(
             Point =
                 isOver || Protocol() < ProtocolVersion.ResumedTransactions
                     ? null
-                    : new(transaction.Position, transaction.Content!.Context, transaction.NeedsWriteLock, transaction.Content.Master),
+                    : new(
+                        transaction.Position,
+                        transaction.Content!.Context,
+                        transaction.NeedsWriteLock,
+                        transaction.Content.Master,
+                        (int)Math.Min(transaction.Spent.TotalMilliseconds - transaction.Start.ReadsMs, int.MaxValue)
+                    ),
         };
         (transaction.IdleAt, transaction.Pause) = (
             runtime.Time.DeadlineAfter(limits.Idle),

@@ -701,7 +701,7 @@ internal sealed class Transaction(
 
     /// <summary>Adds a response of the leader to the history, or gives the history up. The caller holds the lock.</summary>
     /// <param name="seen">The statement with its result; null if the request had none, or has only described it.</param>
-    private void Record(TransactionRequest request, TransactionReply? reply, SeenResult? seen, TimeSpan duration)
+    private void Record(TransactionRequest request, TransactionReply? reply, SeenResult? seen)
     {
         if (request.Start is { } start && reply?.Point is { } first)
         {
@@ -722,8 +722,7 @@ internal sealed class Transaction(
         _history.Point = reply.Point;
         if (seen is not null)
         {
-            // The first statement may have waited for the write lock.
-            _history.Add(seen, request.Start is null ? duration : TimeSpan.Zero);
+            _history.Add(seen);
         }
 
         // Half of a transaction's size fits into one message, even with three bytes per character.
@@ -946,8 +945,7 @@ internal sealed class Transaction(
 
                 var started = owner.Time.GetTimestamp();
                 var reply = await leaderCalls.SendAsync(leader, request).WaitAsync(cancellationToken);
-                var duration = request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
-                _leaderTime += duration;
+                _leaderTime += request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
                 if (reply is null && start is not null && !deadline.HasPassed && Relocate(new Nowhere()))
                 {
                     // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader
@@ -966,7 +964,7 @@ internal sealed class Transaction(
                 var next = delegatedLock is null
                     ? new OnLeader(leader, term, number) { Resumed = place.Resumed }
                     : new WithDelegatedLock(leader, term, number, delegatedLock);
-                if (!Relocate(next, from: place, () => Record(request, reply, seen, duration)) && !IsOver)
+                if (!Relocate(next, from: place, () => Record(request, reply, seen)) && !IsOver)
                 {
                     // The new leader has got the history without this statement, so the client must not see the old leader's result.
                     continue;

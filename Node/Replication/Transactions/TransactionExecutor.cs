@@ -83,10 +83,11 @@ internal sealed class TransactionExecutor(
             return new(null, DatabaseSet.NoSuchDatabase(start.Database), IsOver: true);
         }
 
-        if (request.Resumption is { Point.Position: var position } && databases.IsReplacedAfter(start.Database, position.Value))
+        if (request.Resumption is { Point.Position: var position } && databases.MayBeReplacedAfter(start.Database, position.Value))
         {
             // The results could be equal by chance, but the transaction belongs to other data.
-            return new(null, Replaced(start.Database), IsOver: true);
+            var isKnown = databases.IsReplacedAfter(start.Database, position.Value);
+            return new(null, isKnown ? Replaced(start.Database) : TransactionJournal.Overtaken, IsOver: true);
         }
 
         if (request.Statement is null && !content.HasUnchecked)

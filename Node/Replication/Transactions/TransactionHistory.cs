@@ -21,7 +21,11 @@ internal sealed class TransactionHistory(TransactionStart start, ResumePoint poi
     private TimeSpan _spent;
 
     /// <summary>The one from the leader's last response.</summary>
-    public ResumePoint Point { get; set; } = point;
+    public ResumePoint Point
+    {
+        get;
+        set => (field, _spent) = (value, TimeSpan.FromMilliseconds(value.SpentMs));
+    } = point;
 
     /// <summary>The approximate size of the statements, without the reads from the snapshot.</summary>
     public long Bytes { get; private set; }
@@ -31,8 +35,8 @@ internal sealed class TransactionHistory(TransactionStart start, ResumePoint poi
 
     /// <summary>Adds a statement whose result the client is about to get.</summary>
     /// <param name="seen">The statement and its result.</param>
-    /// <param name="duration">How long it has taken.</param>
-    public void Add(SeenResult seen, TimeSpan duration)
+    /// <param name="duration">How long it has taken on this node. The leader reports its own time.</param>
+    public void Add(SeenResult seen, TimeSpan duration = default)
     {
         _seen.Add(seen);
         (Bytes, _spent) = (Bytes + WriteSize.Of([seen.Statement]), _spent + duration);

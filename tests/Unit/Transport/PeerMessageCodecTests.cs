@@ -33,6 +33,30 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
+    public void Resumptions_and_qualified_votes_have_their_own_kinds_and_need_the_new_protocol()
+    {
+        var id = Guid.AllBitsSet;
+        var point = new ResumePoint(new(5), new(id, 6, ulong.MaxValue), HasWriteLock: true, Master: 2, SpentMs: 7);
+        var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 8, Master: null);
+        var reply = new TransactionReply(new(1), id, 1, IsOver: false, null, null) { Point = point };
+        PeerMessage[] messages =
+        [
+            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, default, null), null) { Resumption = new(point, work, 9) },
+            reply,
+            reply with
+            {
+                Grant = new(point.Position, point.Context),
+            },
+            new ReplayVote(new(3), 4, IsQuestion: false, "main", 5) { Kind = VoteKind.NoFile },
+        ];
+
+        messages.Select(message => (int)Encode([message])[0]).Should().Equal(46, 47, 47, 45);
+        messages.Should().OnlyContain(message => message.Protocol == ProtocolVersion.Release06);
+        PeerMessageCodec.ReadAll(Encode(messages), _from, _to).Skip(1).Should().Equal(messages.Skip(1));
+        Encode(PeerMessageCodec.ReadAll(Encode(messages), _from, _to)).Should().Equal(Encode(messages));
+    }
+
+    [Fact]
     public void Messages_of_a_delegated_lock_have_their_own_kinds()
     {
         var (random, id) = (new RandomCommands(8), Guid.AllBitsSet);

@@ -145,9 +145,8 @@ public sealed class SessionTests(SharedCluster shared) : IClassFixture<SharedClu
         using var pair = await ProviderPair.OpenAsync(cluster, "lost", [cluster[1]]);
         var connection = pair.Ours;
         connection.Execute("CREATE TABLE t (a); BEGIN; INSERT INTO t VALUES (1)");
-        var leader = await cluster.FindLeaderAsync();
-        leader.Kill();
-        await cluster.RestartAsync(leader);
+        cluster[1].Kill();
+        await cluster.RestartAsync(cluster[1]);
 
         for (var i = 0; i < 2; i++)
         {
