@@ -244,7 +244,15 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Protocol = () => Applied.Rules.Protocol,
                 OnDifference = name => Repair.Contradict(name, Position.Dispatched),
             };
-            Writes = new(Log, queue, Scheduler, transactions, Send, Authority, Disks, _retention);
+            var resumptions = new ResumptionWait(
+                () =>
+                    Applied.Rules.Protocol < ProtocolVersion.ResumedTransactions
+                        ? []
+                        : Directory.Peers.Where(peer => transport.StateOf(peer).IsConnected),
+                time
+            );
+            Scheduler.Await(resumptions);
+            Writes = new(Log, queue, Scheduler, transactions, resumptions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
             var batches = new BatchExecutor(
                 Databases,

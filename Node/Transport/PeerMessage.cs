@@ -260,6 +260,9 @@ internal sealed record TransactionRequest(
     /// <summary>In a first request without a statement, what the transaction has done under earlier leaders; otherwise null.</summary>
     public Resumption? Resumption { get; init; }
 
+    /// <summary>Whether it is the keep-alive without a transaction that follows a node's resumptions.</summary>
+    public bool EndsResumptions => IsKeepAlive && Transaction == Guid.Empty;
+
     /// <summary>How much later the leader may respond, because it executes earlier statements first.</summary>
     public TimeSpan CheckTime => (Delegated ?? Resumption?.Work)?.CheckTime ?? TimeSpan.Zero;
 

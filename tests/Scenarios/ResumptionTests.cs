@@ -71,9 +71,10 @@ public sealed class ResumptionTests
     }
 
     [ScenarioTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task The_holder_of_the_write_lock_comes_before_the_writers_that_have_waited(bool isCommitting)
+    [InlineData(false, 0)]
+    [InlineData(true, 0)]
+    [InlineData(false, 200)]
+    public async Task The_holder_of_the_write_lock_comes_before_the_writers_that_have_waited(bool isCommitting, int lateMs)
     {
         await using var cluster = await StartAsync();
         using var transaction = await BeginAsync(cluster, _immediate, "INSERT INTO t VALUES (1) RETURNING rowid");
@@ -81,7 +82,10 @@ public sealed class ResumptionTests
         cluster.Network.Drop(letter => letter is { From: 1, To: 0 });
         var commit = isCommitting ? transaction.CommitAsync(_limit, default) : null;
 
+        var requests = cluster.Network.Hold(letter => letter is { From: 1, Message: TransactionRequest } && lateMs > 0);
         await FailOverAsync(cluster);
+        await Task.Delay(TimeSpan.FromMilliseconds(lateMs), cluster.Time);
+        requests.Release();
         await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);
 
         (await (commit ?? transaction.CommitAsync(_limit, default))).Should().BeOfType<WriteResult.Done>();

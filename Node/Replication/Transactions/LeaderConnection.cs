@@ -29,7 +29,10 @@ internal sealed class LeaderConnection(
     /// <summary>Raised with the leader's notice that it has ended a transaction, on the thread that has received it.</summary>
     public event Action<TransactionReply>? Expired;
 
-    /// <summary>Raised when the leadership has changed, after the requests of earlier terms have ended. Handlers must not block.</summary>
+    /// <summary>
+    /// Raised when the leadership has changed, after the requests of earlier terms have ended. Handlers resume transactions, and must not
+    /// block. The leader is then told that they have.
+    /// </summary>
     public event Action? Changed;
 
     /// <summary>The leader and its term; null while it is unknown.</summary>
@@ -151,6 +154,10 @@ internal sealed class LeaderConnection(
         changed.TrySetResult();
         GiveUp(call => !IsCurrent(call));
         Changed?.Invoke();
+        if (leadership is { Leader: { } leader, IsLeader: false })
+        {
+            Tell(leader, new(leadership.Term, Guid.Empty, 0, 0, null, null) { IsKeepAlive = true });
+        }
     }
 
     /// <summary>Repeats unanswered requests, and cancels those past their deadline. Called every few dozen milliseconds.</summary>

@@ -15,6 +15,7 @@ internal sealed class LeaderWrites(
     WriteQueue queue,
     WriteScheduler scheduler,
     LeaderTransactions transactions,
+    ResumptionWait resumptions,
     Action<NodeId, PeerMessage> send,
     Authority authority,
     DiskMonitor disks,
@@ -41,11 +42,19 @@ internal sealed class LeaderWrites(
     }
 
     /// <inheritdoc cref="LeaderTransactions.Receive"/>
-    public void Enqueue(NodeId from, TransactionRequest request) =>
+    public void Enqueue(NodeId from, TransactionRequest request)
+    {
+        if (request.EndsResumptions)
+        {
+            resumptions.Reported(from, request.Term);
+            return;
+        }
+
         transactions.Receive(
             from,
             request.Start is { AsOf: null } start ? request with { Start = start with { AsOf = log.LastIndex.Value } } : request
         );
+    }
 
     /// <inheritdoc cref="WriteScheduler.LeadershipChanged"/>
     public void LeadershipChanged(Leadership leadership)
@@ -56,6 +65,7 @@ internal sealed class LeaderWrites(
             transactions.Lead(term: null);
         }
 
+        resumptions.LeadershipChanged(leadership);
         scheduler.LeadershipChanged(leadership);
         transactions.Lead(leadership.IsLeader ? leadership.Term : null);
     }
@@ -72,6 +82,7 @@ internal sealed class LeaderWrites(
     /// <summary>Ends the writes and transactions whose time or token has ended, even while their lanes are busy.</summary>
     public void Sweep()
     {
+        resumptions.Sweep();
         var mayAuthorize = scheduler.MayAuthorize;
         var ended = mayAuthorize ? queue.RefuseEnded(authority.Check) : [];
         var isStalled = disks.Room.IsStalled;

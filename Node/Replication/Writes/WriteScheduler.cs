@@ -4,6 +4,7 @@ using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Snapshots;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
@@ -73,6 +74,8 @@ internal sealed class WriteScheduler
     private bool _isSnapshotVoid;
     private RepairRequest? _repair;
     private WriteStep.Uphold? _upheld;
+
+    private ResumptionWait? _resumptions;
 
     // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
     private readonly List<EntryScope> _claims = [];
@@ -166,6 +169,17 @@ internal sealed class WriteScheduler
 
         _leadership = leadership;
         _lanes.TouchAll();
+    }
+
+    /// <summary>Executes no writes of clients while a new leader waits for transactions. Call it once, before the node starts.</summary>
+    public void Await(ResumptionWait resumptions)
+    {
+        _resumptions = resumptions;
+        resumptions.Ended += () =>
+        {
+            using var held = Enter();
+            _lanes.TouchAll();
+        };
     }
 
     /// <inheritdoc cref="WriteQueue.Enqueue"/>
@@ -837,7 +851,7 @@ internal sealed class WriteScheduler
         var load = lane == _lanes.Cluster ? default : _queue.LoadOf(lane.Name);
         hasStatements |= load.IsLockRequestNext;
         isWaiting = load.IsReady || hasStatements;
-        if (!isWaiting || !mayExecute)
+        if (!isWaiting || !mayExecute || _resumptions?.IsWaiting == true)
         {
             return null;
         }
