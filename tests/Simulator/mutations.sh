@@ -96,7 +96,7 @@ mutate lock-holder-has-own-seed $transactions/DelegatedLock.cs 'grant.Context' '
 mutate delegated-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' 'transaction.IsResumed && !seen.Matches('
 
 # Broken rules of resumed transactions.
-mutate transaction-not-resumed $transactions/Transaction.cs 'IsOver || _history is null ||' 'IsOver || _history is null || term.Value > 0 ||'
+mutate transaction-not-resumed $transactions/Transaction.cs 'IsOver || _history is null ||' 'term.Value > 0 || _history is null ||'
 mutate resumed-holder-waits $transactions/LeaderTransactions.cs 'isFirst: true' 'isFirst: false'
 mutate resumed-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' '!transaction.IsResumed && !seen.Matches('
 mutate resumed-with-new-seed $transactions/LeaderTransactions.cs 'resumption?.Point.Context ?? new(' 'new TransactionContext('

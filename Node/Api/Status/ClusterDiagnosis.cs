@@ -450,7 +450,8 @@ internal static class ClusterDiagnosis
             .Select(n => new Diagnosis(
                 "divergent writes",
                 Ok: false,
-                $"A write to \"{n.LastDivergence!.Database}\" had another effect on node {n.Id} than on its leader. {n.LastDivergence.Reason}",
+                $"A write to \"{n.LastDivergence!.Database}\" had another effect on node {n.Id} than on its leader. "
+                    + n.LastDivergence.Reason,
                 n.LastDivergence.MayBeNonDeterministic
                     ? "This write is probably not deterministic, and makes the nodes copy the database each time. Change the statement, or "
                         + "revoke its token. Then make a new backup, because the archive cannot repeat the write."

@@ -14,7 +14,8 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
     private const string Sequences = "sqlite_sequence";
 
     private const string FindSequences = $"""
-        SELECT 'main' FROM main.sqlite_master WHERE name = '{Sequences}' UNION ALL SELECT 'temp' FROM sqlite_temp_master WHERE name = '{Sequences}'
+        SELECT 'main' FROM main.sqlite_master WHERE name = '{Sequences}'
+        UNION ALL SELECT 'temp' FROM sqlite_temp_master WHERE name = '{Sequences}'
         """;
 
     private static readonly SearchValues<string> _joinsByName = SearchValues.Create(
@@ -78,7 +79,8 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
         {
             return new(
                 FailureCode.Forbidden,
-                "The full-text query '*reads' is not available in writes: its result differs between replicas. Send it with command \"query\"."
+                "The full-text query '*reads' is not available in writes: its result differs between replicas. "
+                    + "Send it with command \"query\"."
             );
         }
 

@@ -23,7 +23,9 @@ internal sealed class DifferenceRecords(NodeFolder folder, HealthMonitor health,
     private readonly Lock _saving = new();
     private volatile string _saved = "";
 
-    /// <summary>The records of an earlier process: each database with its <see cref="FileHealth.DifferenceAt"/> and its open vote.</summary>
+    /// <summary>
+    /// The records of an earlier process: each database with its <see cref="FileHealth.DifferenceAt"/> and its open vote.
+    /// </summary>
     /// <exception cref="IOException">The file cannot be read.</exception>
     public List<(string Name, LogIndex Index, Divergence? Divergence)> Load()
     {

@@ -38,7 +38,7 @@ internal sealed record FileHealth
     public bool IsDisputed { get; private init; }
 
     /// <summary>
-    /// An entry at which this file is known to differ from another node's, while nobody knows which one is right; otherwise null. Only a
+    /// An entry at which this file is known to differ from another node's, while it is unknown which one is right; otherwise null. Only a
     /// later comparison ends that.
     /// </summary>
     public LogIndex? DifferenceAt { get; private init; }

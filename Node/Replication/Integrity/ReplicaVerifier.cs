@@ -130,7 +130,7 @@ internal sealed class ReplicaVerifier(
     /// <exception cref="OperationCanceledException">Cancelled, or the node stops.</exception>
     public Task<VerifyAnswer> CompareSourceAsync(string database, CancellationToken cancellationToken)
     {
-        // Whoever loads the copy checks its indexes.
+        // The node that loads the copy checks its indexes.
         var running = runner.Start(runner.Create(PlanOne(database) with { ChecksIndexes = _ => false, Source = self }));
         _ = running.LogFailureAsync(logger, "Comparing a database");
         return running.WaitAsync(cancellationToken);

@@ -53,7 +53,7 @@ internal sealed class LeaderTransactions(
     public required NodeId Self { get; init; }
 
     /// <summary>
-    /// Called with a database in which a statement had another result than on its client's node, before the client is told.
+    /// Called with a database in which a statement had another result than on its client's node, before the client gets the error.
     /// </summary>
     public required Action<string> OnDifference { get; init; }
 

@@ -8,7 +8,9 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Simulator.Workloads;
 
-/// <summary>Uses a database in which one node's disk has changed the balance from 17 to 81, in a way that could spread that value.</summary>
+/// <summary>
+/// Uses a database in which one node's disk has changed the balance from 17 to 81, in a way that could spread that value.
+/// </summary>
 /// <param name="cluster">The cluster, which has no other faults meanwhile.</param>
 /// <param name="changed">That node.</param>
 internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine changed) : Workload(cluster)

@@ -157,7 +157,9 @@ public sealed class ContinuityTests(ITestOutputHelper output)
 
         public ProcessNode Node => node;
 
-        /// <summary>Stores two rows, alternately with EF Core and in an ADO.NET transaction that depends on the id of its first row.</summary>
+        /// <summary>
+        /// Stores two rows, alternately with EF Core and in an ADO.NET transaction that depends on the id of its first row.
+        /// </summary>
         public void Save(long number)
         {
             if (number % 2 == 0)
