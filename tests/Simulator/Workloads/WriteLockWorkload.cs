@@ -25,6 +25,8 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
     // The transactions that should reach the leader with a wrong result, and whether they have.
     private readonly Dictionary<Guid, bool> _falsified = [];
 
+    // The transactions that have changed their leader. The next one gets the results that the client has really seen.
+    private readonly HashSet<Guid> _resumed = [];
     public override IReadOnlyList<string> Databases => [_database];
 
     public override IReadOnlyList<string> Schema => ["CREATE TABLE locked(value INTEGER NOT NULL)"];
@@ -45,12 +47,6 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
 
     private void OnSending(Letter letter)
     {
-        if (letter.Message is TransactionRequest { Resumption: not null, Transaction: var resumed })
-        {
-            // The next leader gets the results that the client has really seen.
-            _falsified.Remove(resumed);
-        }
-
         var (id, work) = letter.Message switch
         {
             ForwardedWrite { Command: { Interactive: { } context } commit } => (context.Transaction, commit.Delegated),
@@ -93,7 +89,7 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
         }
 
         _falsified.Remove(id, out var isFalsified);
-        Require(!isFalsified || failure is not null, "A transaction with a wrong result was committed.");
+        Require(!isFalsified || failure is not null || _resumed.Contains(id), "A transaction with a wrong result was committed.");
         Require(
             isFalsified || failure != TransactionJournal.Differs,
             $"A transaction on node {process.Id} has seen other data than the leader."
@@ -140,9 +136,11 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
         }
 
         // The first statement takes the write lock for a deferred transaction, and its result does not depend on the data.
-        var failure = await transaction.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default)
-            ?? await ExecuteAsync("DELETE FROM locked WHERE 0")
-            ?? await ExecuteAsync(Count);
+        var failure = await transaction.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default);
+        var term = transaction.Term;
+        failure ??= await ExecuteAsync("DELETE FROM locked WHERE 0");
+        term ??= transaction.Term;
+        failure ??= await ExecuteAsync(Count);
 
         // A write that waits ends the transaction after its duration, and then changes this node's file.
         await (Random.Next(4) == 0 ? node.Writes.WriteAsync(OtherWrite, limit, null, default) : Cluster.PauseAsync(Random.Pick(0, 0.05)));
@@ -156,6 +154,7 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
         var overtaking = Random.Next(2) == 0 ? node.Writes.WriteAsync(OtherWrite, limit, null, default) : Task.CompletedTask;
         var committed = failure is null ? await transaction.CommitAsync(limit, default) : new WriteResult.NotDone(failure);
         transaction.Dispose();
+        _resumed.UnionWith(transaction.Term > term ? [transaction.Id] : []);
         await overtaking;
         return committed;
 
