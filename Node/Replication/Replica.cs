@@ -201,6 +201,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             )
             {
                 IsCopying = name => Requests.Current == name,
+                Abstains = Requests.Renew,
                 Protocol = () => Applied.Rules.Protocol,
             };
             Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies, Health);

@@ -259,6 +259,18 @@ internal sealed class CopyRequests(
 
     private static void Delete(List<ReceivedSnapshot> snapshots) => snapshots.ForEach(unused => FileRemoval.DeleteFolder(unused.Folder));
 
+    /// <summary>Has the next request for a database ask for a copy that includes all entries so far.</summary>
+    public void Renew(string name)
+    {
+        lock (_lock)
+        {
+            if (name != DatabaseName.Cluster)
+            {
+                _minIndexes.Remove(name);
+            }
+        }
+    }
+
     /// <summary>The request that is due and its donor, or null. The caller holds the lock.</summary>
     private (NodeId Donor, SnapshotRequest Request)? NextRequest(ReceivedSnapshot? deferred, bool isArriving)
     {

@@ -33,6 +33,12 @@ internal sealed class DivergenceResolver(
     /// <summary>Returns whether a copy of a database is on its way to this node.</summary>
     public Func<string, bool> IsCopying { get; init; } = _ => false;
 
+    /// <summary>
+    /// Called with a database before this node says that it has no file for an entry. The others may then end the vote without it, so its
+    /// copy must include that entry: with an older one, it would execute the entry after all, and could form a second majority.
+    /// </summary>
+    public Action<string> Abstains { get; init; } = _ => { };
+
     /// <summary>Returns the cluster's <see cref="ProtocolVersion"/>.</summary>
     public Func<int> Protocol { get; init; } = () => ProtocolVersion.Current;
 
@@ -61,6 +67,11 @@ internal sealed class DivergenceResolver(
         }
         else if (own.AbstentionAt(vote.Database, vote.Index, IsCopying(vote.Database)) is { } kind)
         {
+            if (kind == VoteKind.NoFile)
+            {
+                Abstains(vote.Database);
+            }
+
             Broadcast(new(vote.Index, Effect: 0, IsQuestion: false, vote.Database, Origin: 0) { Kind = kind });
         }
     }
