@@ -1,7 +1,7 @@
 using Microsoft.EntityFrameworkCore;
 
 /// <summary>A background job that runs on one instance at a time: the one that has the lease in the job's row.</summary>
-sealed class CountingJob(int instance, IServiceScopeFactory scopes, ILogger<CountingJob> logger) : BackgroundService
+sealed partial class CountingJob(int instance, IServiceScopeFactory scopes, ILogger<CountingJob> logger) : BackgroundService
 {
     private const string Name = "count";
     private const int LeaseSeconds = 5;
@@ -22,10 +22,13 @@ sealed class CountingJob(int instance, IServiceScopeFactory scopes, ILogger<Coun
             catch (Exception e) when (e is not OperationCanceledException)
             {
                 // For example, no majority is running. That must not stop the web server.
-                logger.LogWarning(e, "The job has failed, and runs again in a second.");
+                LogFailure(logger, e);
             }
         }
     }
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The job has failed, and runs again in a second.")]
+    private static partial void LogFailure(ILogger logger, Exception error);
 
     private async Task RunAsync(Todos todos, CancellationToken cancellation)
     {

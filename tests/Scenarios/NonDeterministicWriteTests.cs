@@ -1,7 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
-using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.TenantCluster;

@@ -720,7 +720,7 @@ internal sealed class Simulation
             await process.RequestAsync(async node =>
             {
                 using var snapshot = (await node.Backups.PinAsync(name: null, isStrong: true, default)).Snapshot;
-                return snapshot?.Databases.Where(database => database.Problem is null).Select(database => database.Name).ToList();
+                return snapshot?.Databases.Where(database => database.Problem is null).Select(database => database.Name).ToList() ?? [];
             })
                 is { } names
             && RandomCluster.Databases.All(names.Contains);

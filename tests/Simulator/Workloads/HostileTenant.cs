@@ -1,4 +1,3 @@
-using DistDb.Node.Commands;
 using DistDb.Tests.Checkers.Linearizability;
 using DistDb.Tests.Support;
 

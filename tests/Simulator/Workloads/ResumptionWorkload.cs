@@ -95,7 +95,7 @@ internal sealed class ResumptionWorkload(RandomCluster cluster) : Workload(clust
                 var sql = $"INSERT INTO chain VALUES ({number}, {seen + values.Count}, random()) RETURNING value";
                 step = await transaction!.RunAsync(RandomCluster.Sql(sql), limit, default);
                 values.AddRange(step.Result is { } inserted ? [inserted.Rows!.Rows[0][0].Integer] : []);
-                term ??= transaction.Term;
+                term ??= transaction!.Term;
                 await (values.Count == 1 && step.Failure is null ? inTheMiddle() : Task.CompletedTask);
             }
 
