@@ -17,7 +17,7 @@ public sealed class ConnectionStringTests
         var bare = new DistDbConnectionStringBuilder();
         (bare.Servers, bare.Database, bare.Token, bare.Consistency, bare.CommandTimeout)
             .Should()
-            .Be(("http://localhost:8080", "main", null, DistDbConsistency.Local, 30));
+            .Be(("http://localhost:8080", "main", null, DistDbConsistency.Leased, 30));
     }
 
     [Theory]
