@@ -200,8 +200,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Repair.Dispute
             )
             {
-                IsCopying = name => Requests.Current == name,
-                Abstains = Requests.Renew,
+                TryAbstain = Requests.TryAbstain,
                 Protocol = () => Applied.Rules.Protocol,
             };
             Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies, Health);

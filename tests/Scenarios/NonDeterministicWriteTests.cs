@@ -120,6 +120,26 @@ public sealed class NonDeterministicWriteTests
     }
 
     [Scenario]
+    public async Task A_node_that_has_abstained_does_not_install_an_older_copy_that_was_on_its_way()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        await cluster.StopAsync(2);
+        cluster.DeleteDatabase(2, "b");
+        var chunks = cluster.Network.Hold(letter => letter is { To: 2, Message: SnapshotChunk });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => chunks.Count > 0, "a copy is on its way");
+        var hasAbstained = false;
+        cluster.Network.Sending += letter => hasAbstained |= letter is { From: 2, Message: ReplayVote { Kind: VoteKind.NoFile } };
+
+        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() > 0)");
+        await cluster.UntilAsync(() => hasAbstained, "node 2 has abstained");
+        chunks.Release();
+
+        await RequireHealedAsync(cluster, "b", 100);
+        cluster[2].Monitor.View.LastDivergence.Should().BeNull("node 2 must not execute the entry");
+    }
+
+    [Scenario]
     public async Task A_vote_ends_with_the_drop_of_its_database()
     {
         await using var cluster = await StartAsync(hasExtension: true);

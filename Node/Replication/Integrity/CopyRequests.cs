@@ -37,6 +37,9 @@ internal sealed class CopyRequests(
     private readonly Dictionary<string, LogIndex> _minIndexes = [];
     private long _pausedUntilMs = long.MinValue;
 
+    // For each database, the last entry for which this node has told the other voters that it has no file.
+    private readonly Dictionary<string, LogIndex> _abstentions = [];
+
     // In the order of their installation. Only the first one may be in progress.
     private readonly OrderedDictionary<string, ReceivedSnapshot> _arrived = [];
     private bool _isInstalling;
@@ -107,12 +110,37 @@ internal sealed class CopyRequests(
         }
     }
 
+    /// <summary>
+    /// Promises that this node will not execute an entry, because it will only install a copy that includes the entry. The other voters can
+    /// then end their vote without this node. If it installed an older copy afterwards, its result could form a second majority, and the
+    /// database would wait for an operator.
+    /// </summary>
+    /// <returns>False if a copy is on its way or has just been installed. That copy may have the result that the others wait for.</returns>
+    public bool TryAbstain(string name, LogIndex index)
+    {
+        lock (_lock)
+        {
+            if (
+                turns.Current?.Name == name
+                || _arrived.ContainsKey(name)
+                || health.Of(name) is { IsBeingReplaced: false, IsSuperseded: false }
+            )
+            {
+                return false;
+            }
+
+            _abstentions[name] = LogIndex.Max(index, _abstentions.GetValueOrDefault(name));
+            return true;
+        }
+    }
+
     /// <summary>Whether an offer is of use.</summary>
     public bool Accepts(SnapshotOffer offer)
     {
         lock (_lock)
         {
             return !_arrived.ContainsKey(offer.Database)
+                && IncludesAbstention(offer.Database, offer.Index)
                 && (_minIndexes.TryGetValue(offer.Database, out var min) ? offer.Index >= min : offer.Database == DatabaseName.Cluster);
         }
     }
@@ -123,7 +151,7 @@ internal sealed class CopyRequests(
         bool isNew;
         lock (_lock)
         {
-            isNew = _arrived.TryAdd(snapshot.Database, snapshot);
+            isNew = IncludesAbstention(snapshot.Database, snapshot.Index) && _arrived.TryAdd(snapshot.Database, snapshot);
             _busyAtMs = time.GetTickMs();
             turns.End(endsRound: snapshot.IsOfCluster);
             turns.OnDelivered(snapshot.From);
@@ -153,6 +181,8 @@ internal sealed class CopyRequests(
 
             if (isInstalled)
             {
+                _abstentions.Remove(snapshot.Database);
+
                 // If the copy of an unconfirmed file turns out to be bad, its donor would send the same again at once.
                 turns.Avoid(snapshot.Database, snapshot.Origin == 0 ? [] : [snapshot.From]);
             }
@@ -259,17 +289,8 @@ internal sealed class CopyRequests(
 
     private static void Delete(List<ReceivedSnapshot> snapshots) => snapshots.ForEach(unused => FileRemoval.DeleteFolder(unused.Folder));
 
-    /// <summary>Has the next request for a database ask for a copy that includes all entries so far.</summary>
-    public void Renew(string name)
-    {
-        lock (_lock)
-        {
-            if (name != DatabaseName.Cluster)
-            {
-                _minIndexes.Remove(name);
-            }
-        }
-    }
+    /// <summary>Whether a copy includes every entry from whose vote this node has abstained. The caller holds the lock.</summary>
+    private bool IncludesAbstention(string name, LogIndex index) => index >= _abstentions.GetValueOrDefault(name);
 
     /// <summary>The request that is due and its donor, or null. The caller holds the lock.</summary>
     private (NodeId Donor, SnapshotRequest Request)? NextRequest(ReceivedSnapshot? deferred, bool isArriving)
@@ -294,7 +315,7 @@ internal sealed class CopyRequests(
         // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.
         var reached = LogIndex.Max(position.Dispatched, new(databases.PositionOf(DatabaseName.Cluster)));
         _minIndexes.TryAdd(turn.Name, deferred?.Index ?? reached);
-        return (turn.Donor, new(_minIndexes[turn.Name], turn.Name));
+        return (turn.Donor, new(LogIndex.Max(_minIndexes[turn.Name], _abstentions.GetValueOrDefault(turn.Name)), turn.Name));
     }
 
     /// <summary>The cluster's file that may wait for the databases which have changed, or null. The caller holds the lock.</summary>

@@ -30,14 +30,8 @@ internal sealed class DivergenceResolver(
     private readonly Lock _lock = new();
     private readonly SortedDictionary<LogIndex, Question> _questions = [];
 
-    /// <summary>Returns whether a copy of a database is on its way to this node.</summary>
-    public Func<string, bool> IsCopying { get; init; } = _ => false;
-
-    /// <summary>
-    /// Called with a database before this node says that it has no file for an entry. The others may then end the vote without it, so its
-    /// copy must include that entry: with an older one, it would execute the entry after all, and could form a second majority.
-    /// </summary>
-    public Action<string> Abstains { get; init; } = _ => { };
+    /// <inheritdoc cref="CopyRequests.TryAbstain"/>
+    public Func<string, LogIndex, bool> TryAbstain { get; init; } = (_, _) => true;
 
     /// <summary>Returns the cluster's <see cref="ProtocolVersion"/>.</summary>
     public Func<int> Protocol { get; init; } = () => ProtocolVersion.Current;
@@ -65,13 +59,11 @@ internal sealed class DivergenceResolver(
                 new(vote.Index, mine.Effect, IsQuestion: false, vote.Database, mine.Origin) { IsDecided = mine.IsDecided, Kind = mine.Kind }
             );
         }
-        else if (own.AbstentionAt(vote.Database, vote.Index, IsCopying(vote.Database)) is { } kind)
+        else if (
+            own.AbstentionAt(vote.Database, vote.Index) is { } kind
+            && (kind != VoteKind.NoFile || TryAbstain(vote.Database, vote.Index))
+        )
         {
-            if (kind == VoteKind.NoFile)
-            {
-                Abstains(vote.Database);
-            }
-
             Broadcast(new(vote.Index, Effect: 0, IsQuestion: false, vote.Database, Origin: 0) { Kind = kind });
         }
     }

@@ -94,15 +94,14 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
             };
     }
 
-    /// <summary>Why this node will never have a result for an entry; null if it has one, or may still get one.</summary>
+    /// <summary>Why this node's file will never give a result for an entry; null if it has one, or may still get one.</summary>
     /// <param name="database">The entry's file.</param>
     /// <param name="index">The entry.</param>
-    /// <param name="isCopying">Whether a copy of that file is on its way. It may have the result that others would give up on.</param>
-    public VoteKind? AbstentionAt(string database, LogIndex index, bool isCopying)
+    public VoteKind? AbstentionAt(string database, LogIndex index)
     {
         var (isApplied, file) = (index <= position.AppliedOf(database), health.Of(database));
         return !health.CanServe(DatabaseName.Cluster) ? null
-            : IsAfterLostVote(file, index) || (file.IsBeingReplaced && isApplied) ? (isCopying ? null : VoteKind.NoFile)
+            : IsAfterLostVote(file, index) || (file.IsBeingReplaced && isApplied) ? VoteKind.NoFile
             : isApplied && !(file.Divergence?.Index <= index) && At(database, index) is null ? VoteKind.Copied
             : null;
     }
