@@ -146,7 +146,14 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             );
             var host = new LaneHost(Databases, Applied, local, () => Workers!.StartWorker());
             var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
-            Scheduler = new(queue, Pending, Position, Health, Log, checkpoints, host, parallelMax, time);
+            var resumptions = new ResumptionWait(
+                () =>
+                    Applied.Rules.Protocol < ProtocolVersion.ResumedTransactions
+                        ? []
+                        : Directory.Peers.Where(peer => transport.StateOf(peer).IsConnected),
+                time
+            );
+            Scheduler = new(queue, Pending, Position, Health, resumptions, Log, checkpoints, host, parallelMax, time);
             Pinner = new(Databases, Scheduler, Position, options.RequestTimeout, time);
 
             // Repair
@@ -244,14 +251,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Protocol = () => Applied.Rules.Protocol,
                 OnDifference = name => Repair.Contradict(name, Position.Dispatched),
             };
-            var resumptions = new ResumptionWait(
-                () =>
-                    Applied.Rules.Protocol < ProtocolVersion.ResumedTransactions
-                        ? []
-                        : Directory.Peers.Where(peer => transport.StateOf(peer).IsConnected),
-                time
-            );
-            Scheduler.Await(resumptions);
             Writes = new(Log, queue, Scheduler, transactions, resumptions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
             var batches = new BatchExecutor(

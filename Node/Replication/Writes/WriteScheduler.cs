@@ -42,6 +42,7 @@ internal sealed class WriteScheduler
     private readonly PendingWrites _pending;
     private readonly ReplicaPosition _position;
     private readonly HealthMonitor _health;
+    private readonly ResumptionWait _resumptions;
     private readonly ILogStore _log;
     private readonly ILaneHost _host;
     private readonly TimeProvider _time;
@@ -75,8 +76,6 @@ internal sealed class WriteScheduler
     private RepairRequest? _repair;
     private WriteStep.Uphold? _upheld;
 
-    private ResumptionWait? _resumptions;
-
     // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
     private readonly List<EntryScope> _claims = [];
     private TimeSpan? _dueIn;
@@ -86,6 +85,7 @@ internal sealed class WriteScheduler
     /// <param name="pending">The writes of this node's clients.</param>
     /// <param name="position">Advanced here.</param>
     /// <param name="health">Decides whether writes may be executed and answered.</param>
+    /// <param name="resumptions">Holds back the writes of clients while a new leader waits for transactions.</param>
     /// <param name="log">Has the committed entries.</param>
     /// <param name="checkpoints">From now on, only the scheduler may use it.</param>
     /// <param name="host">Starts the workers after the first.</param>
@@ -96,6 +96,7 @@ internal sealed class WriteScheduler
         PendingWrites pending,
         ReplicaPosition position,
         HealthMonitor health,
+        ResumptionWait resumptions,
         ILogStore log,
         CheckpointSchedule checkpoints,
         ILaneHost host,
@@ -104,13 +105,18 @@ internal sealed class WriteScheduler
     )
     {
         (_queue, _pending, _position, _health, _log) = (queue, pending, position, health, log);
-        (_checkpoints, _host, _time) = (checkpoints, host, time);
+        (_resumptions, _checkpoints, _host, _time) = (resumptions, checkpoints, host, time);
         _lanes = new(position, time);
         _workers = new(parallelMax, host.StartWorker, time);
         _applyPacer = new(position, () => pending.Count > 0, time);
         _historyAt = time.DeadlineAfter(TimeSpan.Zero);
         position.Waiting += Reconsider;
         health.Changed += OnHealthChanged;
+        resumptions.Ended += () =>
+        {
+            using var held = Enter();
+            _lanes.TouchAll();
+        };
     }
 
     /// <summary>The number of committed entries that are not applied, without those that wait for a long write or for a vote.</summary>
@@ -169,17 +175,6 @@ internal sealed class WriteScheduler
 
         _leadership = leadership;
         _lanes.TouchAll();
-    }
-
-    /// <summary>Executes no writes of clients while a new leader waits for transactions. Call it once, before the node starts.</summary>
-    public void Await(ResumptionWait resumptions)
-    {
-        _resumptions = resumptions;
-        resumptions.Ended += () =>
-        {
-            using var held = Enter();
-            _lanes.TouchAll();
-        };
     }
 
     /// <inheritdoc cref="WriteQueue.Enqueue"/>
@@ -851,7 +846,7 @@ internal sealed class WriteScheduler
         var load = lane == _lanes.Cluster ? default : _queue.LoadOf(lane.Name);
         hasStatements |= load.IsLockRequestNext;
         isWaiting = load.IsReady || hasStatements;
-        if (!isWaiting || !mayExecute || _resumptions?.IsWaiting == true)
+        if (!isWaiting || !mayExecute || _resumptions.IsWaiting)
         {
             return null;
         }

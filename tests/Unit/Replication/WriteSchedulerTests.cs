@@ -48,7 +48,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             DiskAccount.None,
             _time
         );
-        _scheduler = new(_queue, _pending, _position, _health, _log, checkpoints, this, parallelMax: 1, _time);
+        _scheduler = new(_queue, _pending, _position, _health, new(() => [], _time), _log, checkpoints, this, parallelMax: 1, _time);
         _scheduler.Restart(Append(null).Index, default);
     }
 
