@@ -29,7 +29,10 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
             "The transaction's statements had a different result when they were repeated. It was rolled back; run it again."
         );
 
-    /// <summary>The error if a statement that ran on the client's node has another result on the leader's file at the same entry.</summary>
+    /// <summary>
+    /// The error if a statement that ran on the client's node has another result on the leader's file at the same entry. The client's node
+    /// recognizes it by its text, so changing that needs a new <see cref="ProtocolVersion"/>.
+    /// </summary>
     internal static Failure Differs { get; } =
         new(
             FailureCode.TransactionLost,

@@ -108,7 +108,10 @@ internal sealed class LocalComparisons(
         });
     }
 
-    /// <summary>Why a node does not compare a database whose file it has lost or given up, as a clause. Other nodes recognize it.</summary>
+    /// <summary>
+    /// Why a node does not compare a database whose file it has lost or given up, as a clause. Reports have no field for a code, so other
+    /// nodes recognize this text, and changing it needs a new <see cref="ProtocolVersion"/>.
+    /// </summary>
     public static string WaitsForCopyOf(string name) => $"it waits for a copy of \"{name}\"";
 
     /// <summary>Sends the reports if they are ready. Otherwise says so, and sends them when they are.</summary>
