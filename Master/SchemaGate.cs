@@ -31,6 +31,13 @@ internal sealed class SchemaGate(ClusterTopology topology)
             FailureCode.NotMaster,
             $"Only the master may change the schema: node {topology.Master} at {MasterAddress}. "
                 + $"Nothing was done; {advice ?? "send the statement there"}. "
+                + DescribeAbsence()
                 + "To let every node forward schema changes, run: distdb settings --schema-changes forward"
         );
+
+    /// <summary>Without this hint, the user would follow the advice, and get a refused connection.</summary>
+    private string DescribeAbsence() =>
+        IsMaster || topology.ViewOf(topology.Master).Link.IsConnected
+            ? ""
+            : "This node cannot reach the master now. If it is down, start it, or make another node the master with 'distdb promote'. ";
 }

@@ -83,6 +83,7 @@ public sealed partial class OriginalDesignTests(QuickStartCluster cluster, Opera
         await operated.WriteAsync(node: 2, "INSERT INTO guests VALUES ('eve')");
         (await operated.ReadAsync(node: 1, Names)).Should().Be("""[["ann"],["bob"],["eve"]]""");
         await operated.ShouldRefuseAsync(node: 1, """{"command":"exec","query":"DROP TABLE guests"}""", 403, "not_master");
+        (await operated[1].ExecAsync("DROP TABLE guests")).Text.Should().Contain("cannot reach the master").And.Contain("distdb promote");
 
         await operated.StartStoppedNodesAsync();
         await operated.ShouldHaveEverywhereAsync(Names, """[["ann"],["bob"],["eve"]]""");
