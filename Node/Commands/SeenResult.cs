@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.IO.Hashing;
 using DistDb.Data.Core;
 
@@ -9,14 +8,6 @@ namespace DistDb.Node.Commands;
 /// <param name="Digest">See <see cref="DigestOf"/>.</param>
 internal sealed record SeenResult(Statement Statement, UInt128 Digest)
 {
-    private static readonly SearchValues<string> _namesOfFile = SearchValues.Create(
-        ["sqlite_", "pragma_", "dbstat", "_distdb_"],
-        StringComparison.OrdinalIgnoreCase
-    );
-
-    /// <summary>Whether a statement may show a file or a connection, such as root pages, which differ between sound replicas.</summary>
-    public static bool MayShowFile(string sql) => sql.AsSpan().ContainsAny(_namesOfFile);
-
     /// <summary>Whether an error depends on the data, unlike a timeout or a lack of memory.</summary>
     public static bool DependsOnData(Failure failure) => failure.Code is FailureCode.SqlError or FailureCode.Constraint;
 

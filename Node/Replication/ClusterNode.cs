@@ -118,19 +118,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         // Whole databases
         TransferFolder = new(folder, logger);
         var sources = new SourceConfirmation(databases, replica.Directory, replica.Copies, replica.Verifier, availability);
-        Backups = new(
-            Timeouts,
-            databases,
-            replica.Pinner,
-            Barrier,
-            applied,
-            Authority,
-            availability,
-            health,
-            sources,
-            replica.Copies.IndexOf,
-            runtime
-        )
+        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, health, sources, runtime)
         {
             IsCatchingUp = () => Readiness!.IsCatchingUp,
         };

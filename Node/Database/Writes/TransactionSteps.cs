@@ -139,7 +139,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
         failure is not { Code: FailureCode.Forbidden or FailureCode.TooLarge }
         && !statements.HasUsedEnvironment
         && !statements.HasUsedExtension()
-        && !SeenResult.MayShowFile(read.Sql)
+        && !InternalSchema.MayShowFile(read.Sql)
         && !RandomColumnNames.MayBeAmong(result?.Rows?.Columns ?? []);
 
     /// <summary>Executes the statements that ran elsewhere as if the client sent them now, and compares their results.</summary>

@@ -206,7 +206,7 @@ internal sealed class DelegatedLocks(
     /// </summary>
     private static bool IsAboutRows(string sql) =>
         new StatementShape(sql) is { ChangesRows: true } or { Verb: "SELECT" or "VALUES" } or { Control: not null }
-        && !SeenResult.MayShowFile(sql);
+        && !InternalSchema.MayShowFile(sql);
 
     /// <summary>
     /// The leader's notice of a lost lock can be late or lost, and other clients' writes, a restore or a drop arrive meanwhile. Each of

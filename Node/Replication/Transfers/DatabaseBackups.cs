@@ -13,7 +13,6 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Transfers;
 
 /// <summary>Makes backups of this node's databases. Thread safe.</summary>
-/// <param name="copyIndexOf">Returns the <see cref="DatabaseVersion.CopyIndex"/> of a database.</param>
 internal sealed class DatabaseBackups(
     RequestTimeouts timeouts,
     DatabaseSet databases,
@@ -24,7 +23,6 @@ internal sealed class DatabaseBackups(
     NodeAvailability availability,
     HealthMonitor health,
     SourceConfirmation sources,
-    Func<string, LogIndex> copyIndexOf,
     NodeRuntime runtime
 )
 {
@@ -94,7 +92,7 @@ internal sealed class DatabaseBackups(
     ) => await TakeSnapshotAsync(name, isStrong, cancellationToken);
 
     /// <summary>The current <see cref="DatabaseVersion.CopyIndex"/> of a database.</summary>
-    public long CopyIndexOf(string database) => copyIndexOf(database).Value;
+    public long CopyIndexOf(string database) => sources.CopyIndexOf(database);
 
     private async Task<(IReadOnlyList<BackupDescription> Databases, Failure? Failure)> WriteAsync(
         Snapshot snapshot,
