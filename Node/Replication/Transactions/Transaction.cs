@@ -887,102 +887,10 @@ internal sealed class Transaction(
         {
             while (true)
             {
-                if (_place is not OnLeader && await ChooseLeaderAsync(deadline, cancellationToken) is { } refusal)
+                if (await TrySendAsync(statement, describes, deadline, cancellationToken) is { } outcome)
                 {
-                    return Over(refusal);
+                    return outcome;
                 }
-
-                var (place, lost) = await AwaitResumptionAsync(deadline, cancellationToken);
-                if (lost is not null)
-                {
-                    return Over(lost);
-                }
-
-                var (leader, term, number) = (place.Leader, place.Term, place.RequestCount + 1);
-                var start = number == 1 ? CreateStart() : null;
-                var request = new TransactionRequest(term, id, number, (int)deadline.Remaining.TotalMilliseconds, start, statement)
-                {
-                    Describes = describes,
-                    Via = Via,
-                };
-                switch (place)
-                {
-                    case WithDelegatedLock { Lock: var held }:
-                        var begun = owner.Time.GetTimestamp();
-                        if (await delegatedLocks.TryRunAsync(held, request, cancellationToken) is var (outcome, answered))
-                        {
-                            var time = owner.Time.GetElapsedTime(begun);
-                            _leaderTime += time;
-                            if (Relocate(place, from: place, () => Remember(answered, time)))
-                            {
-                                return outcome;
-                            }
-
-                            // The transaction has ended, or was resumed without this statement.
-                            continue;
-                        }
-                        var remainingMs = (int)deadline.Remaining.TotalMilliseconds;
-                        request = request with { RemainingMs = remainingMs, Delegated = delegatedLocks.Return(held) };
-                        break;
-                    case OnLeader when start is not null && delegatedLocks.ShouldRequest(leader, start, statement):
-                        request = request with { Statement = null, RequestsLock = true };
-                        break;
-                }
-
-                if (request is { Start: not null, Statement: not null } or { Delegated: not null })
-                {
-                    request = request with
-                    {
-                        RemainingMs = (int)Math.Min(request.RemainingMs + ReadCheckTime.TotalMilliseconds, int.MaxValue),
-                    };
-                }
-
-                if (IsOver)
-                {
-                    // Its delegated lock has ended with it, so the leader would execute this statement without the earlier ones.
-                    return Over(Lost());
-                }
-
-                var started = owner.Time.GetTimestamp();
-                var reply = await leaderCalls.SendAsync(leader, request).WaitAsync(cancellationToken);
-                _leaderTime += request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
-                if (reply is null && start is not null && !deadline.HasPassed && Relocate(new Nowhere()))
-                {
-                    // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader
-                    // discards it with its term.
-                    continue;
-                }
-
-                if (reply is null && start is null && await TryFollowAsync(place, deadline, cancellationToken))
-                {
-                    continue;
-                }
-
-                var delegatedLock = reply?.Grant is { } grant ? delegatedLocks.Begin(start!, grant) : null;
-                var seen =
-                    request is { Statement: not null, Describes: false } && reply is { Point: not null } ? Digest(statement!, reply) : null;
-                var next = delegatedLock is null
-                    ? new OnLeader(leader, term, number) { Resumed = place.Resumed }
-                    : new WithDelegatedLock(leader, term, number, delegatedLock);
-                if (!Relocate(next, from: place, () => Record(request, reply, seen)) && !IsOver)
-                {
-                    // The new leader has got the history without this statement, so the client must not see the old leader's result.
-                    continue;
-                }
-
-                if (delegatedLock is not null && statement is not null)
-                {
-                    // The request has only asked for the write lock, so the statement has not run yet.
-                    continue;
-                }
-
-                return reply switch
-                {
-                    null => Over(Lost()),
-                    { IsOver: true, Failure: { } failure } => Over(failure),
-                    { IsOver: true } => Over(Lost()),
-                    _ => new(reply.Result, reply.Failure),
-                };
             }
         }
         catch (OperationCanceledException)
@@ -990,18 +898,109 @@ internal sealed class Transaction(
             Dispose();
             throw;
         }
-
-        StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
-
-        // The delegated lock has reserved the memory.
-        void Remember(SeenResult? seen, TimeSpan time)
-        {
-            if (seen is not null)
-            {
-                _history?.Add(seen, time);
-            }
-        }
     }
+
+    /// <summary>Executes a request at the transaction's current place.</summary>
+    /// <returns>Null if the place has changed before the client could get a result, so that the request must be sent again.</returns>
+    private async ValueTask<StepOutcome?> TrySendAsync(
+        Statement? statement,
+        bool describes,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
+    {
+        if (_place is not OnLeader && await ChooseLeaderAsync(deadline, cancellationToken) is { } refusal)
+        {
+            return Over(refusal);
+        }
+
+        var (place, lost) = await AwaitResumptionAsync(deadline, cancellationToken);
+        if (lost is not null)
+        {
+            return Over(lost);
+        }
+
+        var number = place.RequestCount + 1;
+        var start = number == 1 ? CreateStart() : null;
+        var request = new TransactionRequest(place.Term, id, number, (int)deadline.Remaining.TotalMilliseconds, start, statement)
+        {
+            Describes = describes,
+            Via = Via,
+        };
+        if (place is WithDelegatedLock { Lock: var held })
+        {
+            var begun = owner.Time.GetTimestamp();
+            if (await delegatedLocks.TryRunAsync(held, request, cancellationToken) is var (outcome, seen))
+            {
+                // The delegated lock has reserved the memory. If the place has changed, the transaction has ended, or was resumed without
+                // this statement.
+                var time = owner.Time.GetElapsedTime(begun);
+                _leaderTime += time;
+                return Relocate(place, from: place, seen is null ? null : () => _history?.Add(seen, time)) ? outcome : null;
+            }
+
+            request = request with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds, Delegated = delegatedLocks.Return(held) };
+        }
+        else if (start is not null && delegatedLocks.ShouldRequest(place.Leader, start, statement))
+        {
+            request = request with { Statement = null, RequestsLock = true };
+        }
+
+        var answer = await TryAskLeaderAsync(place, request, deadline, cancellationToken);
+
+        // A request that has only asked for the write lock has not executed the statement.
+        return request.RequestsLock && statement is not null && answer is { IsOver: false, Failure: null } ? null : answer;
+    }
+
+    /// <inheritdoc cref="TrySendAsync"/>
+    private async ValueTask<StepOutcome?> TryAskLeaderAsync(
+        OnLeader place,
+        TransactionRequest request,
+        Deadline deadline,
+        CancellationToken cancellationToken
+    )
+    {
+        if (IsOver)
+        {
+            // Its delegated lock has ended with it, so the leader would execute this statement without the earlier ones.
+            return Over(Lost());
+        }
+
+        if (request is { Start: not null, Statement: not null } or { Delegated: not null })
+        {
+            request = request with { RemainingMs = (int)Math.Min(request.RemainingMs + ReadCheckTime.TotalMilliseconds, int.MaxValue) };
+        }
+
+        var started = owner.Time.GetTimestamp();
+        var reply = await leaderCalls.SendAsync(place.Leader, request).WaitAsync(cancellationToken);
+        _leaderTime += request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
+        if (reply is null && request.Start is not null && !deadline.HasPassed && Relocate(new Nowhere()))
+        {
+            // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader discards it
+            // with its term.
+            return null;
+        }
+
+        if (reply is null && request.Start is null && await TryFollowAsync(place, deadline, cancellationToken))
+        {
+            return null;
+        }
+
+        var seen =
+            request is { Statement: { } statement, Describes: false } && reply is { Point: not null } ? Digest(statement, reply) : null;
+        var next = reply?.Grant is { } grant
+            ? new WithDelegatedLock(place.Leader, place.Term, request.Number, delegatedLocks.Begin(request.Start!, grant))
+            : new OnLeader(place.Leader, place.Term, request.Number) { Resumed = place.Resumed };
+        if (!Relocate(next, from: place, () => Record(request, reply, seen)) && !IsOver)
+        {
+            // The new leader has got the history without this statement, so the client must not see the old leader's result.
+            return null;
+        }
+
+        return reply is { IsOver: false } ? new(reply.Result, reply.Failure) : Over(reply?.Failure ?? Lost());
+    }
+
+    private StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
 
     /// <summary>What the client learns from the leader's response to a statement.</summary>
     private SeenResult Digest(Statement statement, TransactionReply reply) =>
