@@ -1,3 +1,5 @@
+using Dapper;
+using DistDb.Data;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
@@ -45,6 +47,23 @@ public sealed class ReadReplicaTests
         replica.Start(ReadReplica);
         await cluster.WaitUntilReadyAsync();
         await cluster.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task Leased_reads_go_to_the_leader_although_a_read_replica_is_on_the_machine_of_the_client()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
+        var replica = cluster.Add(1, Join, cluster.Master.Address.AbsoluteUri);
+        replica.Start(ReadReplica);
+        await cluster.WaitUntilReadyAsync();
+
+        // A client prefers the first node on its machine, if it also knows one that is elsewhere.
+        await using var connection = new DistDbConnection($"Servers={replica.Address},{cluster.Master.Address},http://elsewhere.invalid");
+        await cluster.WaitUntilAsync("the leader counts leased reads", async () =>
+        {
+            await connection.ExecuteScalarAsync<long>("SELECT count(*) FROM sqlite_schema");
+            return (await cluster.Master.GetAsync("/metrics")).Text.Contains("distdb_leased_reads_total{outcome=");
+        });
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Data.Common;
+using System.Text.RegularExpressions;
 using Dapper;
 using DistDb.Data;
 using DistDb.Tests.Support;
@@ -44,16 +45,17 @@ public sealed class ContinuityTests(ITestOutputHelper output)
                 var errors = await CountAsync(Choose(cluster[(leader.Id + 1) % 3]), leader, () => FailAsync(leader, freezes));
                 failovers.AddRange(errors.Take(1));
             }
-        }
 
-        // The open transactions of a node end with it, but their callers must not be told a wrong outcome.
-        var lost = await CountAsync(Choose(cluster[1]), null, () => FailAsync(cluster[1], freezes: false));
+            // The open transactions of a node end with it, but their callers must not be told a wrong outcome.
+            var own = cluster[round % 3];
+            var lost = await CountAsync(Choose(own), null, () => FailAsync(own, freezes: false));
+            lost.Should().HaveCountLessThanOrEqualTo(CallerCount);
+        }
 
         output.WriteLine($"{_saves.Count} saves; {restarts.Count} exceptions in restarts, {failovers.Count} failovers with exceptions.");
         instances.ForEach(instance => instance.Dispose());
         restarts.Should().BeEmpty();
         failovers.Should().HaveCountLessThanOrEqualTo(instanceCount == 1 ? 0 : 2 * _roundCount / 10);
-        lost.Should().HaveCountLessThanOrEqualTo(CallerCount);
         await using var check = new DistDbConnection($"Servers={cluster[0].Address}");
         var counts = (await check.QueryAsync<long>("SELECT Number FROM Saves")).CountBy(number => number).ToDictionary();
         counts.Values.Should().AllBeEquivalentTo(2, "each save has two rows");
@@ -88,6 +90,39 @@ public sealed class ContinuityTests(ITestOutputHelper output)
 
             await cluster.WaitUntilReadyAsync();
         }
+    }
+
+    [Fact]
+    public async Task Metrics_show_delegated_locks_and_resumed_transactions()
+    {
+        await using var cluster = await ProcessCluster.StartAsync(2);
+        (await cluster.Master.ExecAsync("CREATE TABLE t(n)")).Status.Should().Be(200);
+        var leader = await cluster.FindLeaderAsync();
+        var others = cluster.Nodes.Except([leader]).ToList();
+        await using var connection = new DistDbConnection($"Servers={others[0].Address}");
+        await connection.OpenAsync();
+        await using var transaction = await connection.BeginTransactionAsync();
+        await connection.ExecuteAsync("INSERT INTO t VALUES (1)", transaction: transaction);
+
+        leader.Kill();
+        await transaction.CommitAsync();
+
+        // Only the leader counts, and it delegates no lock to itself.
+        await cluster.WaitUntilAsync("the metrics count both", async () =>
+        {
+            var metrics = "";
+            foreach (var node in others)
+            {
+                await using var other = new DistDbConnection($"Servers={node.Address}");
+                await other.OpenAsync();
+                await using var empty = await other.BeginTransactionAsync();
+                await other.ExecuteAsync("DELETE FROM t WHERE 0", transaction: empty);
+                metrics += (await node.GetAsync("/metrics")).Text;
+            }
+
+            return metrics.Contains("distdb_transaction_resumptions_total{outcome=\"resumed\"} 1")
+                && Regex.IsMatch(metrics, "distdb_transaction_delegated_locks_total [1-9]");
+        });
     }
 
     private Task WaitForSavesAsync()
