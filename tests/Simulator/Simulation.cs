@@ -775,6 +775,16 @@ internal sealed class Simulation
             "the transaction has ended",
             _recoveryMax
         );
+        for (var count = 0; count < 2; count++)
+        {
+            var interrupted = new InterruptedTransaction(_cluster, () => Leader);
+            await CreateAsync(interrupted.Name, interrupted.Schema);
+            await _cluster.UntilAsync(() => Leader is not null, "there is a leader");
+            await WithinAsync(Task.WhenAll(interrupted.Start(default)), "the interrupted transaction has ended", _recoveryMax);
+            await RecoverAsync();
+            await WithinAsync(interrupted.CheckAsync(), "the interrupted transaction is checked", _recoveryMax);
+            await DropAsync(interrupted.Name);
+        }
 
         Task HandOverAsync() => Leader?.Node!.Replica.Raft.TransferLeadershipAsync() ?? Task.CompletedTask;
     }

@@ -101,6 +101,12 @@ mutate resumed-holder-waits $transactions/LeaderTransactions.cs 'isFirst: true' 
 mutate resumed-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' '!transaction.IsResumed && !seen.Matches('
 mutate resumed-with-new-seed $transactions/LeaderTransactions.cs 'resumption?.Point.Context ?? new(' 'new TransactionContext('
 mutate resumed-without-last-statement $transactions/TransactionHistory.cs '[.. _seen]' '[.. _seen.SkipLast(1)]'
+mutate resumption-not-awaited $transactions/ResumptionWait.cs 'return _awaited.Count > 0;' 'return false;'
+mutate commit-not-resumed $transactions/Transaction.cs 'IsOver || _history is null ||' '_stage is not Open || _history is null ||'
+mutate resumed-commit-keeps-lock $transactions/Transaction.cs ' || leader.Resumed is not null' ''
+mutate resumed-after-restore $transactions/TransactionExecutor.cs '&& databases.MayBeReplacedAfter(' '&& false && databases.MayBeReplacedAfter('
+mutate resumed-with-new-age $transactions/LeaderTransactions.cs 'resumption?.AgeMs ?? 0' '0'
+mutate stop-does-not-drain $transactions/TransactionRegistry.cs 'open => !open.IsIdle' 'open => false'
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'

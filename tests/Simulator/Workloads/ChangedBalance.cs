@@ -29,8 +29,17 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
     public override IReadOnlyList<string> Schema =>
         [.. FileDamage.Schema, "CREATE TABLE account AS SELECT 17 AS balance", "CREATE TABLE payout(amount)"];
 
-    public override IEnumerable<Task> Start(CancellationToken stop) =>
-        [Random.Pick(CopyAsync, ExportAsync, WriteBackAsync, WriteBackAsync, PayOutAsync)()];
+    public override IEnumerable<Task> Start(CancellationToken stop)
+    {
+        // A payout can go wrong only if the changed file is the leader's.
+        var isLeader = changed.Node!.Topology.Leader == changed.Node.Id;
+        return
+        [
+            isLeader && Random.Next(3) == 0
+                ? PayOutAsync()
+                : Random.Pick(CopyAsync, ExportAsync, WriteBackAsync, WriteBackAsync, PayOutAsync)(),
+        ];
+    }
 
     public override async Task CheckAsync()
     {

@@ -1,0 +1,175 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+using DistDb.Tests.Checkers.Linearizability;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>
+/// A transaction meets a change of the leader, or the stop of its own node, at a difficult moment (ADR 55). During random faults, a
+/// transaction is always allowed to fail. Here there are no other faults, so only one outcome is right.
+/// </summary>
+/// <param name="cluster">The cluster, which is healthy and has at least three voters.</param>
+/// <param name="findLeader">Returns the machine of the current leader, or null.</param>
+internal sealed class InterruptedTransaction(RandomCluster cluster, Func<SimulatedMachine?> findLeader) : Workload(cluster)
+{
+    // Its result is the same when it is repeated, so comparing results cannot hide a missing rule.
+    private const string Increment = "UPDATE counter SET n = n + 1";
+
+    private int _committedCount;
+
+    /// <summary>The database.</summary>
+    public string Name { get; } = $"counter{cluster.NextNumber()}";
+
+    public override IReadOnlyList<string> Schema => [.. FileDamage.Schema, "CREATE TABLE counter AS SELECT 0 AS n"];
+
+    private TransactionOptions Immediate =>
+        new()
+        {
+            Database = Name,
+            Client = ClientAddress.Application,
+            Mode = TransactionMode.Immediate,
+        };
+
+    public override IEnumerable<Task> Start(CancellationToken stop)
+    {
+        var leader = findLeader()!;
+        var origin = Random.Pick(Cluster.Members.Except([leader]).ToList());
+        var trial = Random.Pick<Func<SimulatedMachine, SimulatedMachine, Task>>(
+            ArriveLateAsync,
+            LoseCommitAsync,
+            MissOutcomeAsync,
+            RestoreAsync,
+            ExceedTimeLimitAsync,
+            StopOriginAsync
+        );
+        return [trial(origin, leader)];
+    }
+
+    public override async Task CheckAsync()
+    {
+        var count = (await Cluster.QueryUntilDoneAsync(Name, "SELECT n FROM counter")).Rows.Rows[0][0].Integer;
+        Require(count == _committedCount, $"The counter is {count} after {_committedCount} commits.");
+    }
+
+    private static Task HandOverAsync(SimulatedMachine leader) => leader.Node!.Replica.Raft.TransferLeadershipAsync();
+
+    /// <summary>The node of the lock holder is slower than that of a writer who waits for the lock.</summary>
+    private async Task ArriveLateAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        Task waiting = Task.CompletedTask;
+        var result = await TransactAsync(origin.Process!, Immediate, $"{Increment} RETURNING n", async () =>
+        {
+            waiting = IncrementAsync();
+            await Cluster.PauseAsync(0.01);
+            var requests = Cluster.Network.Hold(letter => letter.From == origin.Id && letter.Message is TransactionRequest);
+            await HandOverAsync(leader);
+            await DelayAsync(0.2);
+            requests.Release();
+        });
+        await waiting;
+        RequireCommitted(result, "whose node was slow");
+    }
+
+    /// <summary>The commit never reaches the old leader.</summary>
+    private Task LoseCommitAsync(SimulatedMachine origin, SimulatedMachine leader) =>
+        CommitDuringHandOverAsync(origin, leader, letter => letter.From == origin.Id && letter.To == leader.Id);
+
+    /// <summary>The commit is in the log, but its node learns that only from the new leader.</summary>
+    private Task MissOutcomeAsync(SimulatedMachine origin, SimulatedMachine leader) =>
+        CommitDuringHandOverAsync(origin, leader, letter => letter.From == leader.Id && letter.To == origin.Id);
+
+    private async Task CommitDuringHandOverAsync(SimulatedMachine origin, SimulatedMachine leader, Func<Letter, bool> isLost)
+    {
+        Task handingOver = Task.CompletedTask;
+        var result = await TransactAsync(origin.Process!, Immediate, Increment, () =>
+        {
+            handingOver = HandOverSoonAsync();
+            return Task.CompletedTask;
+        });
+        await handingOver;
+        RequireCommitted(result, "that was committing");
+
+        var started = Cluster.Loop.Now;
+        await IncrementAsync();
+        Require(Cluster.Loop.Now - started < TimeSpan.FromSeconds(2), "A resumed transaction has kept the write lock after its commit.");
+
+        async Task HandOverSoonAsync()
+        {
+            using var lost = Cluster.Network.Drop(isLost);
+            await DelayAsync(0.02);
+            await HandOverAsync(leader);
+        }
+    }
+
+    /// <summary>The database is restored, with the same rows, before the new leader hears of the transaction.</summary>
+    private async Task RestoreAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        if (await Backup.TryTakeAsync(Cluster, Name) is not { } backup)
+        {
+            return;
+        }
+
+        WriteResult? restored = null;
+        var result = await TransactAsync(origin.Process!, Immediate with { Mode = TransactionMode.Concurrent }, Increment, async () =>
+        {
+            using var requests = Cluster.Network.Drop(letter => letter.Message is TransactionRequest);
+            await HandOverAsync(leader);
+            restored = await backup.RestoreAsync(Cluster);
+        });
+        Require(restored is not WriteResult.Done || result is not WriteResult.Done, "A resumed transaction has outlived a restore.");
+        _committedCount += result is WriteResult.Done ? 1 : 0;
+    }
+
+    /// <summary>The transaction has used up its time under the old leader, when another client begins to wait for it.</summary>
+    private async Task ExceedTimeLimitAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        Task waiting = Task.CompletedTask;
+        var result = await TransactAsync(origin.Process!, Immediate with { Duration = TimeSpan.FromSeconds(2) }, Increment, async () =>
+        {
+            await DelayAsync(2.5);
+            await HandOverAsync(leader);
+            waiting = IncrementAsync();
+            await DelayAsync(1);
+        });
+        await waiting;
+        Require(result is not WriteResult.Done, "The time limit of a resumed transaction has begun again.");
+    }
+
+    /// <summary>The transaction's node stops in the same steps as after a signal.</summary>
+    private async Task StopOriginAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        origin = Random.Pick(origin, leader);
+        Task stopping = Task.CompletedTask;
+        var result = await TransactAsync(origin.Process!, Immediate, Increment, () =>
+        {
+            stopping = StopAsync();
+            return DelayAsync(0.5);
+        });
+        await stopping;
+        RequireCommitted(result, "whose node was stopping");
+
+        async Task StopAsync()
+        {
+            origin.Node!.BeginDrain();
+            await origin.Node.Transactions.DrainAsync(default);
+            await origin.StopAsync(drains: true);
+        }
+    }
+
+    private async Task IncrementAsync()
+    {
+        await Cluster.PersistAsync(RandomCluster.Write(Name, Increment));
+        _committedCount++;
+    }
+
+    private Task DelayAsync(double seconds) => Cluster.Loop.DelayAsync(TimeSpan.FromSeconds(seconds));
+
+    private void RequireCommitted(WriteResult? result, string which)
+    {
+        Require(OutcomeOf(result) == Outcome.Done, $"A transaction {which} was not committed: {result}");
+        _committedCount++;
+    }
+}
