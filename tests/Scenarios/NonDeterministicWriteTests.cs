@@ -123,11 +123,10 @@ public sealed class NonDeterministicWriteTests
     public async Task A_node_that_has_abstained_does_not_install_an_older_copy_that_was_on_its_way()
     {
         await using var cluster = await StartAsync(hasExtension: true);
-        await cluster.StopAsync(2);
-        cluster.DeleteDatabase(2, "b");
         var chunks = cluster.Network.Hold(letter => letter is { To: 2, Message: SnapshotChunk });
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => chunks.Count > 0, "a copy is on its way");
+        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 1 + (machine() = 2)");
+        await cluster.UntilAsync(() => chunks.Count > 0, "node 2 has lost the vote, and its copy is on its way");
+        var lost = cluster[2].Monitor.View.LastDivergence!.Index;
         var hasAbstained = false;
         cluster.Network.Sending += letter => hasAbstained |= letter is { From: 2, Message: ReplayVote { Kind: VoteKind.NoFile } };
 
@@ -136,7 +135,29 @@ public sealed class NonDeterministicWriteTests
         chunks.Release();
 
         await RequireHealedAsync(cluster, "b", 100);
-        cluster[2].Monitor.View.LastDivergence.Should().BeNull("node 2 must not execute the entry");
+        cluster[2].Monitor.View.LastDivergence!.Index.Should().Be(lost, "node 2 must not execute the second write");
+    }
+
+    [Scenario]
+    public async Task A_node_that_requests_a_copy_in_vain_does_not_keep_a_vote_open()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        await cluster.StopAsync(2);
+        cluster.DeleteDatabase(2, "b");
+        using var offers = cluster.Network.Drop(letter => letter is { To: 2, Message: SnapshotOffer });
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => offers.Count > 0, "node 2 requests a copy");
+
+        // Without their reports, node 2 still takes its peers for donors.
+        using var reports = cluster.Network.Drop(letter => letter is { To: 2, Message: NodeReport });
+
+        await DoAsync(cluster, 0, "b", Tie);
+
+        await cluster.UntilAsync(
+            () => cluster.Messages.Any(message => message.Contains("the leader recorded wins")),
+            "the vote has ended",
+            TimeSpan.FromSeconds(2)
+        );
     }
 
     [Scenario]

@@ -118,10 +118,12 @@ internal sealed class CopyRequests(
     /// <returns>False if a copy is on its way or has just been installed. That copy may have the result that the others wait for.</returns>
     public bool TryAbstain(string name, LogIndex index)
     {
+        // A request alone does not count. It is repeated for as long as any peer seems to have the file, and the vote would stay open.
+        var isArriving = receiver.Progress?.Database == name;
         lock (_lock)
         {
             if (
-                turns.Current?.Name == name
+                (isArriving && turns.Current?.Name == name)
                 || _arrived.ContainsKey(name)
                 || health.Of(name) is { IsBeingReplaced: false, IsSuperseded: false }
             )
