@@ -47,7 +47,7 @@ internal sealed class DatabaseList
 
     /// <inheritdoc cref="DatabaseSet.MayBeReplacedAfter"/>
     public bool MayBeReplacedAfter(string name, long index) =>
-        IsReplacedAfter(name, index) || (PositionOf(name) != index && Interlocked.Read(ref _resetAt) > index);
+        IsReplacedAfter(name, index) || (PositionOf(name) > index && Interlocked.Read(ref _resetAt) > index);
 
     /// <summary>Notes that an entry has restored a database.</summary>
     public void SetRestored(string name, long index) => _restored[name] = index;

@@ -148,7 +148,7 @@ internal sealed class DatabaseSet : IDisposable
     /// restore from before its start or its last snapshot. Thread safe.
     /// </summary>
     /// <param name="name">The database.</param>
-    /// <param name="index">An earlier <see cref="PositionOf"/> it.</param>
+    /// <param name="index">An entry that this node has applied.</param>
     public bool MayBeReplacedAfter(string name, long index) => _list.MayBeReplacedAfter(name, index);
 
     /// <summary>

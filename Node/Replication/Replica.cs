@@ -235,6 +235,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             DelegatedLocks = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Repair, options.Transactions, runtime);
             var transactions = new LeaderTransactions(
                 Databases,
+                Position,
                 queue,
                 Scheduler,
                 executor,

@@ -260,8 +260,11 @@ internal sealed record TransactionRequest(
     /// <summary>In a first request without a statement, what the transaction has done under earlier leaders; otherwise null.</summary>
     public Resumption? Resumption { get; init; }
 
-    /// <summary>Whether it is the keep-alive without a transaction that follows a node's resumptions.</summary>
-    public bool EndsResumptions => IsKeepAlive && Transaction == Guid.Empty;
+    /// <summary>
+    /// Whether it is the keep-alive without a transaction that a node sends to each new leader. Its <see cref="Number"/> then says how many
+    /// transactions the node resumes there.
+    /// </summary>
+    public bool AnnouncesResumptions => IsKeepAlive && Transaction == Guid.Empty;
 
     /// <summary>How much later the leader may respond, because it executes earlier statements first.</summary>
     public TimeSpan CheckTime => (Delegated ?? Resumption?.Work)?.CheckTime ?? TimeSpan.Zero;
@@ -307,7 +310,7 @@ internal sealed record TransactionStart(string Database, Caller Caller, Transact
 internal sealed record LockGrant(LogIndex Position, TransactionContext Context);
 
 /// <summary>What only the leader knows about a transaction, and the next leader needs to resume it (docs/adr/0055).</summary>
-/// <param name="Position">The last entry that had changed the database at its last statement. A later restore ends it.</param>
+/// <param name="Position">The entry up to which the leader had applied the database at its last statement. A later restore ends it.</param>
 /// <param name="Context">The transaction's time and seed.</param>
 /// <param name="HasWriteLock">Whether other writers wait for it.</param>
 /// <param name="Master">The master if the client has sent one of the statements to it; otherwise null.</param>

@@ -93,6 +93,41 @@ public sealed class ResumptionTests
     }
 
     [Scenario]
+    public async Task The_new_leader_waits_for_a_large_transaction_that_smaller_messages_overtake()
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate, "INSERT INTO t VALUES (1) RETURNING rowid");
+        await RunAsync(transaction, $"SELECT length('{new string('x', 100_000)}')");
+        var waiting = cluster[2].WriteAsync("a", [ScenarioCluster.Sql("INSERT INTO t VALUES (2)")], false, null, default);
+
+        var bulky = cluster.Network.Hold(letter => letter is { From: 1, Message.IsBulky: true });
+        await FailOverAsync(cluster);
+        await Task.Delay(TimeSpan.FromMilliseconds(200), cluster.Time);
+        bulky.Count.Should().BePositive();
+        bulky.Release();
+
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        (await waiting).Should().BeOfType<WriteResult.Done>();
+        (await ValuesAsync(cluster)).Should().Equal(0, 1, 2);
+    }
+
+    [Scenario]
+    public async Task It_continues_in_a_quiet_database_on_a_leader_that_was_restarted_before_it_began()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+        using var transaction = await BeginAsync(cluster, _immediate with { Mode = TransactionMode.Concurrent }, Increment);
+        await TenantCluster.WriteAsync(cluster, 0, "a");
+
+        await FailOverAsync(cluster);
+
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        (await ValuesAsync(cluster)).Should().Equal(2);
+    }
+
+    [Scenario]
     public async Task A_commit_that_is_in_the_log_is_not_doubled_and_releases_the_write_lock()
     {
         await using var cluster = await StartAsync();

@@ -30,10 +30,10 @@ internal sealed class LeaderConnection(
     public event Action<TransactionReply>? Expired;
 
     /// <summary>
-    /// Raised when the leadership has changed, after the requests of earlier terms have ended. Handlers resume transactions, and must not
-    /// block. The leader is then told that they have.
+    /// Raised when the leadership has changed, after the requests of earlier terms have ended. The only handler resumes this node's
+    /// transactions without blocking, and returns how many of them the leader should wait for.
     /// </summary>
-    public event Action? Changed;
+    public event Func<int>? Changed;
 
     /// <summary>The leader and its term; null while it is unknown.</summary>
     public (NodeId Leader, Term Term)? Current => _leadership is { Leader: { } leader, Term: var term } ? (leader, term) : null;
@@ -153,10 +153,10 @@ internal sealed class LeaderConnection(
 
         changed.TrySetResult();
         GiveUp(call => !IsCurrent(call));
-        Changed?.Invoke();
+        var resumedCount = Changed?.Invoke() ?? 0;
         if (leadership is { Leader: { } leader, IsLeader: false })
         {
-            Tell(leader, new(leadership.Term, Guid.Empty, 0, 0, null, null) { IsKeepAlive = true });
+            Tell(leader, new(leadership.Term, Guid.Empty, Number: resumedCount, 0, null, null) { IsKeepAlive = true });
         }
     }
 

@@ -100,8 +100,11 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>From when its client counts as idle.</summary>
     public Deadline IdleAt { get; set; }
 
-    /// <inheritdoc cref="ResumePoint.Position"/>
+    /// <inheritdoc cref="LockGrant.Position"/>
     public LogIndex Position { get; set; }
+
+    /// <inheritdoc cref="ResumePoint.Position"/>
+    public LogIndex Applied { get; set; }
 
     /// <summary>The timestamp at which it got its <see cref="Content"/>, on this leader or an earlier one.</summary>
     public long BegunAt { get; set; }

@@ -23,6 +23,7 @@ namespace DistDb.Node.Replication.Transactions;
 /// <param name="send">Sends a response to a node.</param>
 internal sealed class LeaderTransactions(
     DatabaseSet databases,
+    ReplicaPosition position,
     WriteQueue queue,
     WriteScheduler scheduler,
     TransactionExecutor executor,
@@ -638,6 +639,7 @@ internal sealed class LeaderTransactions(
     {
         var (start, content) = (transaction.Start, transaction.Content ?? Begin(transaction, request.Resumption));
         (content.HasWriteLock, transaction.Position) = (hasWriteLock, new(databases.PositionOf(start.Database)));
+        transaction.Applied = LogIndex.Max(transaction.Position, position.AppliedOf(start.Database));
         return executor.Execute(start, transaction.Origin, content, request, transaction.RequestDeadline.Remaining, interruption);
     }
 
@@ -664,7 +666,7 @@ internal sealed class LeaderTransactions(
                 isOver || Protocol() < ProtocolVersion.ResumedTransactions
                     ? null
                     : new(
-                        transaction.Position,
+                        transaction.Applied,
                         transaction.Content!.Context,
                         transaction.NeedsWriteLock,
                         transaction.Content.Master,

@@ -1,5 +1,6 @@
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
@@ -15,7 +16,7 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
     private static readonly TimeSpan _waitMax = TimeSpan.FromMilliseconds(400);
 
     private readonly Lock _lock = new();
-    private HashSet<NodeId> _awaited = [];
+    private Dictionary<NodeId, Progress> _awaited = [];
     private NodeId? _lastLeader;
     private Term _term;
     private Deadline _end;
@@ -45,29 +46,68 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
             {
                 // The previous leader has usually failed, or is stopping.
                 peers.RemoveWhere(peer => peer == _lastLeader);
-                (_awaited, _term, _end) = (peers, leadership.IsLeader ? leadership.Term : default, time.DeadlineAfter(_waitMax));
+                _awaited = peers.ToDictionary(peer => peer, _ => new Progress());
+                (_term, _end) = (leadership.IsLeader ? leadership.Term : default, time.DeadlineAfter(_waitMax));
             }
 
             _lastLeader = leadership.Leader ?? _lastLeader;
         }
     }
 
-    /// <summary>A node has sent all its transactions to the leader of a term.</summary>
-    public void Reported(NodeId node, Term term) => StopAwaiting(peer => peer == node && term == _term);
-
-    /// <summary>Ends a wait that has taken too long. Called every few dozen milliseconds.</summary>
-    public void Sweep() => StopAwaiting(_ => _end.HasPassed);
-
-    private void StopAwaiting(Predicate<NodeId> which)
+    /// <summary>
+    /// Counts a request that the leader has queued. A node announces the number of its transactions, because that small message can overtake
+    /// a large transaction, which travels on another connection.
+    /// </summary>
+    public void Received(NodeId node, TransactionRequest request)
     {
+        if (request.Resumption is null && !request.AnnouncesResumptions)
+        {
+            return;
+        }
+
         lock (_lock)
         {
-            if (_awaited.RemoveWhere(which) == 0 || _awaited.Count > 0)
+            if (request.Term != _term || !_awaited.TryGetValue(node, out var progress))
             {
                 return;
             }
+
+            if (request.AnnouncesResumptions)
+            {
+                progress.AnnouncedCount = request.Number;
+            }
+            else
+            {
+                progress.Arrived.Add(request.Transaction);
+            }
+        }
+
+        Sweep();
+    }
+
+    /// <summary>Ends the wait if it is complete, or has taken too long. Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        lock (_lock)
+        {
+            if (_awaited.Count == 0 || !(_end.HasPassed || _awaited.Values.All(node => node.Arrived.Count >= node.AnnouncedCount)))
+            {
+                return;
+            }
+
+            _awaited.Clear();
         }
 
         Ended?.Invoke();
+    }
+
+    /// <summary>What a node has sent in the current term.</summary>
+    private sealed class Progress
+    {
+        /// <summary>The number of transactions that it resumes; null until it has said so.</summary>
+        public int? AnnouncedCount { get; set; }
+
+        /// <summary>The ids of those that have arrived. A request may be repeated.</summary>
+        public HashSet<Guid> Arrived { get; } = [];
     }
 }

@@ -158,6 +158,9 @@ internal sealed class Transaction(
     /// <summary>The term of the leader that executes it; null until its first request there.</summary>
     internal Term? Term => (_place as OnLeader)?.Term;
 
+    /// <summary>That term if the transaction has begun in an earlier one; otherwise null.</summary>
+    internal Term? ResumedIn => _place is OnLeader { Resumed: not null } at ? at.Term : null;
+
     /// <summary>The memory that it keeps on this node, in bytes.</summary>
     internal long MemoryBytes => _memory.Bytes + ((_place as WithDelegatedLock)?.Lock.MemoryBytes ?? 0);
 

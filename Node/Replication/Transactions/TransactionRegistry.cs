@@ -143,12 +143,17 @@ internal sealed class TransactionRegistry(
     /// Resumes the transactions of earlier terms at the current leader. That does not wait for their clients, because a new leader soon
     /// executes the writes that have waited for their locks.
     /// </summary>
-    public void FollowLeader()
+    /// <returns>The number of transactions that this or another thread has resumed there.</returns>
+    public int FollowLeader()
     {
+        var resumedCount = 0;
         foreach (var (_, transaction) in _transactions)
         {
             transaction.FollowLeader();
+            resumedCount += transaction.ResumedIn is { } term && term == leaderCalls.Current?.Term ? 1 : 0;
         }
+
+        return resumedCount;
     }
 
     /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>

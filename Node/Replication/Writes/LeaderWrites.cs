@@ -44,16 +44,16 @@ internal sealed class LeaderWrites(
     /// <inheritdoc cref="LeaderTransactions.Receive"/>
     public void Enqueue(NodeId from, TransactionRequest request)
     {
-        if (request.EndsResumptions)
+        if (!request.AnnouncesResumptions)
         {
-            resumptions.Reported(from, request.Term);
-            return;
+            transactions.Receive(
+                from,
+                request.Start is { AsOf: null } start ? request with { Start = start with { AsOf = log.LastIndex.Value } } : request
+            );
         }
 
-        transactions.Receive(
-            from,
-            request.Start is { AsOf: null } start ? request with { Start = start with { AsOf = log.LastIndex.Value } } : request
-        );
+        // Only now, so that a lock holder has its place in the queue before the waiting writers may run.
+        resumptions.Received(from, request);
     }
 
     /// <inheritdoc cref="WriteScheduler.LeadershipChanged"/>

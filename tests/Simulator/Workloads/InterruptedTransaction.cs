@@ -64,7 +64,10 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
         {
             waiting = IncrementAsync();
             await Cluster.PauseAsync(0.01);
-            var requests = Cluster.Network.Hold(letter => letter.From == origin.Id && letter.Message is TransactionRequest);
+            var isOvertaken = Random.Next(2) == 0;
+            var requests = Cluster.Network.Hold(letter =>
+                letter.From == origin.Id && letter.Message is TransactionRequest request && !(isOvertaken && request.AnnouncesResumptions)
+            );
             await HandOverAsync(leader);
             await DelayAsync(0.2);
             requests.Release();
