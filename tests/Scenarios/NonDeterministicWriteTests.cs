@@ -1,4 +1,6 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Transport;
@@ -73,6 +75,31 @@ public sealed class NonDeterministicWriteTests
 
         await RequireHealedAsync(cluster, "b", 101);
         await DoAsync(cluster, 0, "b", "UPDATE earlier SET note = 'still there'");
+    }
+
+    [Scenario]
+    public async Task A_winner_that_has_lost_its_disk_and_replays_the_recorded_result_as_a_learner_ends_the_tie_again()
+    {
+        await using var cluster = await StartAsync(ScenarioCluster.Options, hasExtension: true);
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
+        {
+            await LoseTieAsync(cluster);
+            await cluster.CrashAsync(0);
+        }
+
+        cluster.Wipe(0);
+        await cluster.ElectAsync(1);
+        await WriteAsync(cluster, 1, "a", count: MembershipPolicy.PromotionLagMax);
+
+        // It stays a learner while the leader takes it to be far behind.
+        using (cluster.Network.Drop(letter => letter is { From: 0, Raft: AppendEntriesAccepted }))
+        {
+            await cluster.StartAsync(0);
+            await cluster.UntilAsync(() => cluster.Messages.Count(IsEndOfTie) == 2, "node 0 has ended the tie again");
+            cluster[1].Topology.Membership.IsVoter(new(0)).Should().BeFalse();
+        }
+
+        await RequireHealedAsync(cluster, "b", 100);
     }
 
     [ScenarioTheory]
@@ -153,11 +180,7 @@ public sealed class NonDeterministicWriteTests
 
         await DoAsync(cluster, 0, "b", Tie);
 
-        await cluster.UntilAsync(
-            () => cluster.Messages.Any(message => message.Contains("the leader recorded wins")),
-            "the vote has ended",
-            TimeSpan.FromSeconds(2)
-        );
+        await cluster.UntilAsync(() => cluster.Messages.Any(IsEndOfTie), "the vote has ended", TimeSpan.FromSeconds(2));
     }
 
     [Scenario]
@@ -171,6 +194,8 @@ public sealed class NonDeterministicWriteTests
 
         await RequireHealedAsync(cluster, "a", 0);
     }
+
+    private static bool IsEndOfTie(string message) => message.Contains("the leader recorded wins");
 
     private static async Task RepeatAsync(int size, string sql)
     {

@@ -212,7 +212,10 @@ internal sealed partial class DivergenceHandler(
         }
 
         // Only a node with the recorded result declares a tie. If there are only copies of such a file, the others yield by themselves.
-        var yields = votes is { IsTie: true, HasRecordedResult: false } && votes.HasFileWith(LocalReplayResults.AsRecorded);
+        var yields =
+            question.Own != LocalReplayResults.AsRecorded
+            && votes is { IsTie: true, HasRecordedResult: false }
+            && votes.HasFileWith(LocalReplayResults.AsRecorded);
         var winner = question.Majority ?? (yields ? LocalReplayResults.AsRecorded : null);
         var isOverdue = waitedMs >= (votes is { IsComplete: true, IsTie: false, Survivor: null } ? PatienceMs : AbsenceMaxMs);
         if (winner is { } effect && (votes.HasFileWith(effect) || !(mayContinue && isOverdue)))
@@ -253,11 +256,12 @@ internal sealed partial class DivergenceHandler(
 
     /// <summary>
     /// Whether this node ends a tie, because it has the result that the leader's client was told. The others will copy its file, so that
-    /// must not be suspect for another reason, such as an earlier entry.
+    /// must not be suspect for another reason, such as an earlier entry. A learner does so only if no voter has that result, for
+    /// example when it has replayed the log after the loss of its disk. The voters wait for its file then.
     /// </summary>
     private bool WinsTie(OpenQuestion question) =>
         question is { Own: LocalReplayResults.AsRecorded, Votes.IsTie: true }
-        && directory.Membership.IsVoter(directory.Self)
+        && (directory.Membership.IsVoter(directory.Self) || !question.Votes.HasRecordedResult)
         && health.Of(question.Database).IsSound
         && _questions.First(open => open.Database == question.Database) == question;
 
