@@ -10,8 +10,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -cf - -T - | tar -xf - -C "$work"
 cd "$work"
-dotnet build tests/Full -p:BuildConsole=false --verbosity quiet --nologo >build.log || { cat build.log; exit 1; }
-cp -r tests/Full/bin/Debug/net10.0 sound
+dotnet build tests/Full -c Release -p:BuildConsole=false --verbosity quiet --nologo >build.log || { cat build.log; exit 1; }
+cp -r tests/Full/bin/Release/net10.0 sound
 names=" $* "
 missed=0
 
@@ -21,11 +21,11 @@ mutate() { # name, file relative to Node, code, its replacement
   original=$(<"Node/$2")
   [[ $original == *"$3"* ]] || { echo "$1: Node/$2 no longer contains: $3" >&2; exit 1; }
   printf '%s\n' "${original/"$3"/"$4"}" >"Node/$2"
-  dotnet build Node -p:BuildConsole=false -p:TreatWarningsAsErrors=false --no-restore --verbosity quiet --nologo >build.log ||
+  dotnet build Node -c Release -p:BuildConsole=false -p:TreatWarningsAsErrors=false --no-restore --verbosity quiet --nologo >build.log ||
     { cat build.log; exit 1; }
   printf '%s\n' "$original" >"Node/$2"
-  cp bin/node/Debug/net10.0/DistDb.{Node,Data}.dll tests/Full/bin/Debug/net10.0/
-  output=$(tests/Full/bin/Debug/net10.0/DistDb.FullTests simulate --from "${FROM:-0}" --seeds "${SEEDS:-500}" --until-failure || true)
+  cp bin/node/Release/net10.0/DistDb.{Node,Data}.dll tests/Full/bin/Release/net10.0/
+  output=$(tests/Full/bin/Release/net10.0/DistDb.FullTests simulate --from "${FROM:-0}" --seeds "${SEEDS:-500}" --until-failure || true)
   seed=$(sed -n 's/^Seed \([0-9]*\) has failed.*/\1/p' <<<"$output")
   if [[ -z $seed ]]; then
     echo "$1: NOT FOUND"
@@ -96,7 +96,7 @@ mutate lock-holder-has-own-seed $transactions/DelegatedLock.cs 'grant.Context' '
 mutate delegated-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' 'transaction.IsResumed && !seen.Matches('
 
 # Broken rules of resumed transactions.
-mutate transaction-not-resumed $transactions/Transaction.cs 'IsOver || _history is null ||' 'term.Value > 0 || _history is null ||'
+mutate transaction-not-resumed $transactions/Transaction.cs '_history = new(start, first, owner.Time);' ''
 mutate resumed-holder-waits $transactions/LeaderTransactions.cs 'isFirst: true' 'isFirst: false'
 mutate resumed-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' '!transaction.IsResumed && !seen.Matches('
 mutate resumed-with-new-seed $transactions/LeaderTransactions.cs 'resumption?.Point.Context ?? new(' 'new TransactionContext('
