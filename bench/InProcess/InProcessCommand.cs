@@ -1,8 +1,10 @@
 using System.CommandLine;
 using System.Data.Common;
 using System.Diagnostics;
+using System.Runtime;
 using DistDb.Data;
 using DistDb.Hosting;
+using DistDb.Sqlite;
 using DistDb.Tools;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
@@ -18,6 +20,7 @@ namespace DistDb.Bench.InProcess;
 internal static class InProcessCommand
 {
     private const int Rounds = 5;
+    private const int PageReads = 20;
     private const string CreateNotes = "CREATE TABLE Notes(Id INTEGER PRIMARY KEY, Text TEXT NOT NULL)";
 
     private const string FillNotes =
@@ -25,11 +28,14 @@ internal static class InProcessCommand
 
     public static Command Create()
     {
-        var command = new Command(
-            "in-process",
-            "Compare a node in this process with HTTP and a plain SQLite file: time per read and write"
+        var only = new Option<string>("--only") { Description = "Measure only the variants whose names contain this text" };
+        var command = new Command("in-process", "Compare a node in this process with HTTP and a plain SQLite file: time per read and write")
+        {
+            only,
+        };
+        command.SetTool(
+            async (parsed, _) => await RunAsync(parsed.InvocationConfiguration.Output, parsed.GetValue(only)).ConfigureAwait(false)
         );
-        command.SetTool(async (parsed, _) => await RunAsync(parsed.InvocationConfiguration.Output).ConfigureAwait(false));
         return command;
     }
 
@@ -54,9 +60,9 @@ internal static class InProcessCommand
             .ConfigureAwait(false);
     }
 
-    private static async Task<int> RunAsync(TextWriter output)
+    private static async Task<int> RunAsync(TextWriter output, string? only)
     {
-        await MeasureStartsAsync(output).ConfigureAwait(false);
+        await (only is null ? MeasureStartsAsync(output) : Task.CompletedTask).ConfigureAwait(false);
         var folder = Directory.CreateTempSubdirectory("distdb-bench-");
         try
         {
@@ -76,6 +82,9 @@ internal static class InProcessCommand
             Run(file, CreateNotes);
             Run(file, FillNotes);
 
+            var replicated = Path.Combine(folder.FullName, "replicated.db");
+            DistDbSqlite.Replicate(replicated, app.Services.GetRequiredService<DistDbDataSource>());
+            var (plainSettings, bridgeSettings) = (file.ConnectionString, $"Data Source={replicated}");
             var onFile = new DbContextOptionsBuilder<NotesContext>().UseSqlite(file).Options;
             var onNode = new DbContextOptionsBuilder<NotesContext>().UseDistDb(local).Options;
             (string Name, Action<int> Run)[] variants =
@@ -83,22 +92,19 @@ internal static class InProcessCommand
                 ("SQLite file", key => Read(file, key)),
                 ("node in this process", key => Read(local, key)),
                 ("node over HTTP", key => Read(http, key)),
+                ("page, SQLite file", key => ReadPage(plainSettings, key)),
+                ("page, bridge", key => ReadPage(bridgeSettings, key)),
                 ("EF Core, SQLite file", key => Find(onFile, key)),
                 ("EF Core, node in this process", key => Find(onNode, key)),
                 ("write, node in this process", key => Write(local, key)),
                 ("write, node over HTTP", key => Write(http, key)),
             ];
+            variants = Array.FindAll(variants, variant => variant.Name.Contains(only ?? "", StringComparison.Ordinal));
             var costs = variants.ToDictionary(v => v.Name, _ => new List<(double Processor, double Elapsed)>());
-            for (var round = 0; round <= Rounds; round++)
+            Array.ForEach(variants, variant => WarmUp(variant.Run));
+            for (var round = 0; round < Rounds; round++)
             {
-                foreach (var (name, run) in variants)
-                {
-                    var cost = Measure(run);
-                    if (round > 0)
-                    {
-                        costs[name].Add(cost);
-                    }
-                }
+                Array.ForEach(variants, variant => costs[variant.Name].Add(Measure(variant.Run)));
             }
 
             await output.WriteLineAsync($"{"", -32}{"processor", 11}{"elapsed", 11}").ConfigureAwait(false);
@@ -119,7 +125,19 @@ internal static class InProcessCommand
 
     private static double Median(IEnumerable<double> rounds) => rounds.Order().ElementAt(Rounds / 2);
 
-    /// <summary>Microseconds per operation; the processor time is that of all threads. The first round also compiles the code.</summary>
+    /// <summary>Runs an operation until the runtime has optimized its code. On a busy machine, that takes many seconds.</summary>
+    private static void WarmUp(Action<int> run)
+    {
+        const int SecondsMax = 60;
+        for (var (seconds, quietSeconds) = (0, 0); seconds < SecondsMax && quietSeconds < 2; seconds++)
+        {
+            var before = JitInfo.GetCompilationTime();
+            _ = Measure(run);
+            quietSeconds = JitInfo.GetCompilationTime() - before < TimeSpan.FromMilliseconds(20) ? quietSeconds + 1 : 0;
+        }
+    }
+
+    /// <summary>Microseconds per operation; the processor time is that of all threads.</summary>
     private static (double Processor, double Elapsed) Measure(Action<int> run)
     {
         using var process = Process.GetCurrentProcess();
@@ -160,6 +178,17 @@ internal static class InProcessCommand
         if (command.ExecuteScalar() is not string)
         {
             throw new InvalidOperationException($"Note {key} is missing.");
+        }
+    }
+
+    /// <summary>Opens a connection, as a web request does, and reads with a new command each time.</summary>
+    private static void ReadPage(string settings, int key)
+    {
+        using var connection = new SqliteConnection(settings);
+        connection.Open();
+        for (var i = 0; i < PageReads; i++)
+        {
+            Read(connection, 1 + ((key + (i * 47)) % 1000));
         }
     }
 
