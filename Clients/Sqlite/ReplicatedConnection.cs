@@ -152,7 +152,7 @@ internal sealed class ReplicatedConnection
     /// <inheritdoc cref="LocalCopy.Download"/>
     public LocalCopy Download()
     {
-        _file.RequireIntact();
+        _file.RequireIntact(onlyReads: false);
         return IsAutocommit
             ? LocalCopy.Download(_database)
             : throw ResultCodes.Unsupported("A copy would not have what the open transaction sees. No copy was made; commit first.");
@@ -175,24 +175,22 @@ internal sealed class ReplicatedConnection
     public int Register(Action<Callbacks> change) => Call(() => change(_callbacks));
 
     /// <summary>Prepares a statement. A new query is checked by a node, because sqlite-net ignores the errors of its steps.</summary>
-    /// <param name="sql">One statement without its semicolon.</param>
-    /// <param name="text">The statement as the application has written it.</param>
+    /// <param name="parsed">Its text.</param>
     /// <param name="statement">The statement; null after an error.</param>
     /// <returns>The result code.</returns>
-    public int Prepare(string sql, string text, out ReplicatedStatement? statement)
+    public int Prepare(ParsedStatement parsed, out ReplicatedStatement? statement)
     {
         ReplicatedStatement? prepared = null;
         var code = Call(() =>
         {
-            var shape = new BoundStatement(sql, []);
-            shape = !shape.MayChangeSchema && _settings.HasStrictNames(shape) ? new(QuotedNames.MakeStrict(sql), []) : shape;
+            var shape = !parsed.Shape.MayChangeSchema && _settings.HasStrictNames(parsed.Shape) ? parsed.StrictShape : parsed.Shape;
             if (shape is { IsRead: true, Pragma: null })
             {
                 _callbacks.Check(shape);
                 _ = _hasChangedSchema || !_file.Answers.Contains(shape.Sql) ? Describe(shape) : null;
             }
 
-            prepared = new(this, shape, text);
+            prepared = new(this, parsed, shape);
             lock (_statements)
             {
                 _statements.Add(prepared);
@@ -405,10 +403,7 @@ internal sealed class ReplicatedConnection
         lock (_lock)
         {
             using var reader = Send(statement);
-            StatementResult result = new()
-            {
-                Columns = reader.FieldCount == 0 ? null : [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)],
-            };
+            StatementResult result = new() { Columns = reader.Names is [] ? null : reader.Names };
             while (Read(reader))
             {
                 result.Rows.Add(reader.Row!);
@@ -594,7 +589,7 @@ internal sealed class ReplicatedConnection
 
         if (statement.Control?.Verb != TransactionVerb.Rollback)
         {
-            _file.RequireIntact();
+            _file.RequireIntact(onlyReads: statement is { Control: null, IsRead: true });
         }
 
         // A cancelled write or commit would have an unknown outcome. SQLite, too, lets a statement finish if it is interrupted late.

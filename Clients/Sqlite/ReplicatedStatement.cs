@@ -10,15 +10,15 @@ namespace DistDb.Sqlite;
 /// </summary>
 internal sealed class ReplicatedStatement
 {
+    private readonly ParsedStatement _parsed;
     private readonly BoundStatement _statement;
     private readonly SqlValue[] _values;
-    private Dictionary<string, int>? _numbers;
     private DistDbDataReader? _reader;
     private CancellationToken _interruption;
 
     // The columns of its last execution, and those that the application was given before the first one.
-    private string[]? _names;
-    private string[]? _announcedNames;
+    private IReadOnlyList<string>? _names;
+    private IReadOnlyList<string>? _announcedNames;
     private ColumnDescription[]? _described;
     private IReadOnlyList<string> _types = [];
     private int _stepCode;
@@ -29,11 +29,11 @@ internal sealed class ReplicatedStatement
     private string? _onlyTable;
 
     /// <param name="connection">Executes it.</param>
-    /// <param name="shape">The statement, without values.</param>
-    /// <param name="text">The statement as the application has written it.</param>
-    public ReplicatedStatement(ReplicatedConnection connection, BoundStatement shape, string text)
+    /// <param name="parsed">Its text.</param>
+    /// <param name="shape">The form in which it is sent, without values.</param>
+    public ReplicatedStatement(ReplicatedConnection connection, ParsedStatement parsed, BoundStatement shape)
     {
-        (Connection, Text, ParameterNames) = (connection, text, Data.ParameterNames.Find(shape.Sql));
+        (Connection, _parsed) = (connection, parsed);
         _values = new SqlValue[ParameterNames.Count];
         _statement = shape.WithValues(_values);
         Handle = Handles.Add(this);
@@ -43,11 +43,11 @@ internal sealed class ReplicatedStatement
 
     public ReplicatedConnection Connection { get; }
 
-    /// <summary>The statement as the application has written it.</summary>
-    public string Text { get; }
+    /// <inheritdoc cref="ParsedStatement.Text"/>
+    public string Text => _parsed.Text;
 
-    /// <summary>The name of each parameter with its prefix; null for a plain <c>?</c>.</summary>
-    public IReadOnlyList<string?> ParameterNames { get; }
+    /// <inheritdoc cref="ParsedStatement.ParameterNames"/>
+    public IReadOnlyList<string?> ParameterNames => _parsed.ParameterNames;
 
     /// <summary>Whether it has returned a row, and was neither finished nor reset since.</summary>
     public bool IsBusy => _reader is not null;
@@ -138,15 +138,8 @@ internal sealed class ReplicatedStatement
             : null;
     }
 
-    /// <summary>Returns the number of a parameter, from 1; or 0.</summary>
-    public int NumberOf(string name)
-    {
-        _numbers ??= ParameterNames
-            .Select((each, i) => (Name: each, Number: i + 1))
-            .Where(p => p.Name is not null)
-            .ToDictionary(p => p.Name!, p => p.Number);
-        return _numbers.GetValueOrDefault(name);
-    }
+    /// <inheritdoc cref="ParsedStatement.NumberOf"/>
+    public int NumberOf(string name) => _parsed.NumberOf(name);
 
     /// <summary>Sets a parameter, from 1, and returns the result code.</summary>
     public int Bind(int number, SqlValue value)
@@ -223,15 +216,13 @@ internal sealed class ReplicatedStatement
         return Reset();
     }
 
-    private static string[] NamesOf(DistDbDataReader reader) => [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
-
     private void Execute()
     {
         (_interruption, _writeCount, _stepCode) = (Connection.Interruption, Connection.WriteCount, SQLITE_OK);
         _reader = Connection.Execute(_statement);
         Connection.Succeeded();
-        (_names, _types, _described) = (NamesOf(_reader), _reader.Types, null);
-        if (_announcedNames is { } announced && _statement.IsRead && !_names.AsSpan().StartsWith(announced))
+        (_names, _types, _described) = (_reader.Names, _reader.Types, null);
+        if (_announcedNames is { } announced && _statement.IsRead && !_names.Take(announced.Count).SequenceEqual(announced))
         {
             // The application would put the values into the wrong properties.
             _ = Connection.Describe(_statement, isOutdated: true);
@@ -242,7 +233,7 @@ internal sealed class ReplicatedStatement
         }
     }
 
-    private string[] FindNames()
+    private IReadOnlyList<string> FindNames()
     {
         if (!_statement.IsRead)
         {
@@ -262,6 +253,6 @@ internal sealed class ReplicatedStatement
 
         // What remains, such as PRAGMA and EXPLAIN, has no effect.
         using var reader = Connection.Execute(_statement);
-        return NamesOf(reader);
+        return reader.Names;
     }
 }

@@ -654,23 +654,13 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
         return code;
     }
 
-    /// <summary>Prepares the first statement of a script. It decodes only that one, because the caller comes back for each.</summary>
+    /// <summary>Prepares the first statement of a script.</summary>
     private static int Prepare(ReplicatedConnection connection, ReadOnlySpan<byte> sql, out nint stmt, out ReadOnlySpan<byte> remain)
     {
-        var (splitter, length) = (new StatementSplitter(), 0);
-        string? first = null;
-        for (var isLast = false; first is null && !isLast; )
-        {
-            var end = sql[length..].IndexOfAny((byte)';', (byte)0) is >= 0 and var found ? length + found : sql.Length;
-            isLast = end == sql.Length || sql[end] == 0;
-            end += isLast ? 0 : 1;
-            first = splitter.Add(Encoding.UTF8.GetString(sql[length..end])).FirstOrDefault().Text ?? (isLast ? splitter.End()?.Text : null);
-            length = end;
-        }
-
-        remain = sql[length..];
+        var parsed = ParsedStatement.Of(sql);
+        remain = sql[parsed.ByteCount..];
         ReplicatedStatement? statement = null;
-        var code = first is null ? SQLITE_OK : connection.Prepare(first, Encoding.UTF8.GetString(sql[..length]), out statement);
+        var code = parsed.IsEmpty ? SQLITE_OK : connection.Prepare(parsed, out statement);
         stmt = statement?.Handle ?? 0;
         return code;
     }

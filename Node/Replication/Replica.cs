@@ -307,11 +307,13 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Health,
                 Availability,
                 Staleness.ReadIndexAsync,
-                cancellation =>
+                () =>
                 {
-                    instruments.LeasedRead(hasLease: Raft.Lease.FindIndex() is not null);
-                    return Raft.LeasedIndexAsync(cancellation);
+                    var index = Raft.FindLeasedIndex();
+                    instruments.LeasedRead(hasLease: index is not null || Raft.Lease.FindIndex() is not null);
+                    return index;
                 },
+                Raft.LeasedIndexAsync,
                 Staleness.Measure,
                 options.RequestTimeout,
                 time

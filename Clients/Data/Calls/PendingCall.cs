@@ -31,7 +31,10 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
     /// <summary>Waits for the answer. If more rows follow, its result owns this call.</summary>
     /// <exception cref="NodeFailure">The node did not respond, or responded with an error.</exception>
     /// <exception cref="OperationCanceledException">Cancelled; the node is told so.</exception>
-    public async Task<Answer> WaitAsync(CancellationToken cancellation)
+    public Task<Answer> WaitAsync(CancellationToken cancellation) =>
+        _answer.Task.IsCompletedSuccessfully ? _answer.Task : WaitForAnswerAsync(cancellation);
+
+    private async Task<Answer> WaitForAnswerAsync(CancellationToken cancellation)
     {
         try
         {

@@ -51,7 +51,8 @@ internal sealed record BoundStatement(string Sql, IReadOnlyList<SqlValue> Values
     public CallStatement ForCall() => new(Sql, Values, ExpectedRows, References);
 
     /// <summary>Returns this statement with a value for each of its parameters.</summary>
-    public BoundStatement WithValues(IReadOnlyList<SqlValue> values) => new(TextFor(Sql, values.Count), values);
+    public BoundStatement WithValues(IReadOnlyList<SqlValue> values) =>
+        values.Count > NamesMax ? new(TextFor(Sql, values.Count), values) : this with { Values = values };
 
     /// <summary>
     /// Returns a statement with the same columns but no rows; null if this is impossible without executing the statement.

@@ -336,7 +336,7 @@ internal sealed class Execution
     /// Sends one statement. Known writes must not be sent as <see cref="CallKind.Run"/>: then the node checks the statement against the
     /// schema before the idempotency key, and an earlier attempt may already have changed the schema.
     /// </summary>
-    private async Task<StatementResult> QueryAsync(BoundStatement statement, bool streams, CancellationToken cancellation)
+    private async ValueTask<StatementResult> QueryAsync(BoundStatement statement, bool streams, CancellationToken cancellation)
     {
         _session.Sql.Executed(statement);
         var kind =

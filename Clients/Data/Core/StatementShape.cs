@@ -3,6 +3,9 @@ namespace DistDb.Data.Core;
 /// <summary>What the text of a statement says about it, without a database.</summary>
 internal record StatementShape
 {
+    /// <summary>Several layers examine each statement, so these words are not copied from its text.</summary>
+    private static readonly string[] _commonVerbs = ["SELECT", "INSERT", "UPDATE", "DELETE"];
+
     /// <param name="sql">One statement.</param>
     public StatementShape(string sql)
     {
@@ -85,6 +88,14 @@ internal record StatementShape
         while (length < sql.Length && char.IsAsciiLetter(sql[length]))
         {
             length++;
+        }
+
+        foreach (var verb in _commonVerbs)
+        {
+            if (sql.AsSpan(0, length).Equals(verb, StringComparison.OrdinalIgnoreCase))
+            {
+                return verb;
+            }
         }
 
         return length > 0 ? sql[..length].ToUpperInvariant()

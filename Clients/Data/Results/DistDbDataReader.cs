@@ -58,6 +58,9 @@ public sealed class DistDbDataReader : DbDataReader
     /// <summary>The values of the current row as SQLite stores them; null if there is none.</summary>
     internal SqlValue[]? Row => _row;
 
+    /// <summary>The names of the current result's columns; empty if there is no result with columns.</summary>
+    internal IReadOnlyList<string> Names => _result?.Columns ?? [];
+
     /// <inheritdoc cref="StatementResult.Types"/>
     internal IReadOnlyList<string> Types => _result?.Types ?? [];
 

@@ -4,7 +4,7 @@ namespace DistDb.Sqlite.Files;
 
 /// <summary>
 /// Ties a path to its database, so that the two never differ silently (ADR 51). The first connection leaves a <see cref="Marker"/> there,
-/// and each statement requires that it is still there. All connections of the process to that path share this. Thread safe.
+/// and statements require that it is still there. All connections of the process to that path share this. Thread safe.
 /// </summary>
 /// <param name="path">The file's full path, which may be a link.</param>
 /// <param name="acceptsMovedMarker">Whether a marker that was made for another path counts.</param>
@@ -14,6 +14,9 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
 
     private readonly string? _link = new FileInfo(path).LinkTarget is null ? null : path;
     private bool _wasOpened;
+
+    // The timestamp until which reads rely on the last check.
+    private long _intactUntil;
 
     // Null until the path is known to have a marker, or to be unable to have one.
     private volatile MarkerWatch? _watch;
@@ -93,10 +96,19 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     }
 
     /// <summary>Checks the file before a statement.</summary>
+    /// <param name="onlyReads">Whether a check from the last millisecond is enough. The system call takes longer than a simple query.</param>
     /// <exception cref="DistDbException">It is no longer the marker.</exception>
-    public void RequireIntact()
+    public void RequireIntact(bool onlyReads)
     {
-        if (!IsIntact())
+        var now = TimeProvider.System.GetTimestamp();
+        if (onlyReads && now < Volatile.Read(ref _intactUntil))
+        {
+            return;
+        }
+
+        var isIntact = IsIntact();
+        Volatile.Write(ref _intactUntil, isIntact ? now + (TimeProvider.System.TimestampFrequency / 1000) : 0);
+        if (!isIntact)
         {
             throw Changed();
         }

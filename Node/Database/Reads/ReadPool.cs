@@ -27,6 +27,9 @@ internal sealed class ReadPool : IDisposable
     private readonly Lock _watchLock = new();
     private readonly CancellationTokenSource _dropped = new();
     private Func<bool>? _hasMoved;
+
+    // The timestamp from which a query checks the file again. That is once a millisecond, because it takes a system call.
+    private long _nextCheckAt;
     private volatile CancellationTokenSource _closing = new();
 
     // Cancelled to end the reads that began before the last MarkReads.
@@ -200,7 +203,7 @@ internal sealed class ReadPool : IDisposable
     }
 
     /// <summary>
-    /// Starts to check before each query that the file was not deleted or replaced. Otherwise connections opened later would read another
+    /// Starts to check before queries that the file was not deleted or replaced. Otherwise connections opened later would read another
     /// file.
     /// </summary>
     /// <param name="hasMoved">Asks the writer, which has the right file. It is not called once the pool was closed.</param>
@@ -304,7 +307,12 @@ internal sealed class ReadPool : IDisposable
 
     /// <param name="stop">Cancelled when the client has disconnected or the database is dropped.</param>
     /// <param name="client">Cancelled when the client has disconnected.</param>
-    private async Task<ReadOutcome> QueryAsync(Statement statement, ReadLimits limits, CancellationToken stop, CancellationToken client)
+    private async ValueTask<ReadOutcome> QueryAsync(
+        Statement statement,
+        ReadLimits limits,
+        CancellationToken stop,
+        CancellationToken client
+    )
     {
         var started = _runtime.Time.GetTimestamp();
         var isWrite = WriteSyntax.IsWrite(statement.Sql);
@@ -430,10 +438,16 @@ internal sealed class ReadPool : IDisposable
     {
         // The pool may have been closed while the caller was waiting.
         ObjectDisposedException.ThrowIf(_disposed, this);
-        reader = _idle.TryTake(out var idle) ? idle : new(_path, _options, _foreignKeys);
+        var isOpen = _idle.TryTake(out var idle);
+        reader = idle ?? new(_path, _options, _foreignKeys);
 
-        // After opening the connection, to be sure that it has the right file.
-        CheckFile();
+        // A new connection may have opened another file. An older one still has the right file, so its check only starts the repair sooner.
+        var now = _runtime.Time.GetTimestamp();
+        if (!isOpen || now >= Volatile.Read(ref _nextCheckAt))
+        {
+            CheckFile();
+            Volatile.Write(ref _nextCheckAt, now + (_runtime.Time.TimestampFrequency / 1000));
+        }
     }
 
     /// <param name="reader">Null if it could not be opened.</param>

@@ -275,11 +275,14 @@ internal sealed class RaftLoop : IDisposable
     public Task<LogIndex> ReadIndexAsync(CancellationToken cancellationToken) => WaitForReadAsync(leased: null, cancellationToken);
 
     /// <summary>Like <see cref="ReadIndexAsync"/>, but without a round while this node has a lease. That relies on clocks.</summary>
-    public Task<LogIndex> LeasedIndexAsync(CancellationToken cancellationToken)
+    public Task<LogIndex> LeasedIndexAsync(CancellationToken cancellationToken) =>
+        FindLeasedIndex() is { } index ? Task.FromResult(index) : WaitForReadAsync(Lease.FindIndex(), cancellationToken);
+
+    /// <summary>The result of <see cref="LeasedIndexAsync"/> if that need not wait; otherwise null. Thread safe.</summary>
+    public LogIndex? FindLeasedIndex()
     {
         Lease.Want();
-        var leased = Lease.FindIndex();
-        return leased <= CommitIndex ? Task.FromResult(CommitIndex) : WaitForReadAsync(leased, cancellationToken);
+        return Lease.FindIndex() <= CommitIndex ? CommitIndex : null;
     }
 
     private async Task<LogIndex> WaitForReadAsync(LogIndex? leased, CancellationToken cancellationToken)

@@ -15,7 +15,8 @@ namespace DistDb.Node.Replication.Reads;
 /// <param name="health">Strong reads need content that is not suspect.</param>
 /// <param name="availability">Whether this node serves clients.</param>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
-/// <param name="leasedIndex">The same for a read that may use a lease.</param>
+/// <param name="findLeasedIndex">Returns such an index if this node's lease gives one at once; otherwise null.</param>
+/// <param name="leasedIndex">Waits for such an index, for a read that may use a lease.</param>
 /// <param name="staleness">Returns how old this node's data can be; null if that is unknown.</param>
 /// <param name="waitMax">How long a read waits for other nodes, however late its deadline is, so that its client can try another
 /// one.</param>
@@ -26,6 +27,7 @@ internal sealed class ReadBarrier(
     HealthMonitor health,
     IAvailability availability,
     Func<CancellationToken, Task<LogIndex>> readIndex,
+    Func<LogIndex?> findLeasedIndex,
     Func<CancellationToken, Task<LogIndex>> leasedIndex,
     Func<TimeSpan?> staleness,
     TimeSpan waitMax,
@@ -70,13 +72,17 @@ internal sealed class ReadBarrier(
             return untrusted;
         }
 
-        var confirm = consistency.MayUseLease ? leasedIndex : readIndex;
+        // Most reads find a lease and all entries applied. They need no timer, which would cost as much as a simple query.
+        var leased = isStrong && consistency.MayUseLease ? findLeasedIndex() : null;
+        var confirm = isStrong && leased is null ? (consistency.MayUseLease ? leasedIndex : readIndex) : null;
+        minIndex = LogIndex.Max(minIndex, leased ?? LogIndex.Zero);
         var failure =
-            isStrong || minIndex > position.AppliedOf(database)
-                // A snapshot may have skipped those entries.
-                ? await ReachAsync(database, minIndex, isStrong ? confirm : null, deadline, cancellationToken)
-                    ?? await AdmitAsync(database, deadline, cancellationToken)
+            confirm is not null || minIndex > position.AppliedOf(database)
+                ? await ReachAsync(database, minIndex, confirm, deadline, cancellationToken)
                 : null;
+
+        // A snapshot may have skipped those entries.
+        failure ??= await AdmitAsync(database, deadline, cancellationToken);
         return failure is not null && isTooOld
             ? failure with
             {
@@ -88,15 +94,10 @@ internal sealed class ReadBarrier(
 
     /// <summary>Why this node does not serve a database, or null. Waits a moment if that is only outdated.</summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    public async ValueTask<Failure?> AdmitAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
-    {
-        if (health.IsOutdated(database))
-        {
-            await WaitForCopyAsync(database, deadline.Earlier(time.DeadlineAfter(_copyWaitMax)), cancellationToken);
-        }
-
-        return availability.Refusal(database ?? DatabaseName.Cluster);
-    }
+    public ValueTask<Failure?> AdmitAsync(string? database, Deadline deadline, CancellationToken cancellationToken) =>
+        health.IsOutdated(database)
+            ? new(WaitForCopyAsync(database, deadline.Earlier(time.DeadlineAfter(_copyWaitMax)), cancellationToken))
+            : new(availability.Refusal(database ?? DatabaseName.Cluster));
 
     /// <summary>Waits until this node has applied all committed entries, even if it serves no clients.</summary>
     /// <param name="lane">Their lane; null for all.</param>
@@ -105,11 +106,12 @@ internal sealed class ReadBarrier(
     public Task<Failure?> CatchUpAsync(string? lane, Deadline deadline, CancellationToken cancellationToken) =>
         ReachAsync(lane, LogIndex.Zero, readIndex, deadline, cancellationToken);
 
-    private async Task WaitForCopyAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
+    private async Task<Failure?> WaitForCopyAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
     {
         using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
         await health.WaitForAsync(() => !health.IsOutdated(database), timeout.Token).SuppressThrowing();
         cancellationToken.ThrowIfCancellationRequested();
+        return availability.Refusal(database ?? DatabaseName.Cluster);
     }
 
     private async Task<Failure?> ReachAsync(

@@ -34,7 +34,7 @@ internal sealed class ReadGuard(
     /// <param name="goesOn">Whether the result needs the database for longer.</param>
     /// <param name="cancellationToken">Cancels the wait for the database.</param>
     /// <returns>The outcome is null if the file is damaged. The lease is set if the result still needs the database.</returns>
-    public async Task<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
+    public async ValueTask<(T? Outcome, DatabaseLease? Lease)> ReadAsync<T>(
         string database,
         DatabaseLease? copy,
         Func<ReadPool, Task<T>> read,

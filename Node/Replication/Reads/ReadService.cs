@@ -64,7 +64,7 @@ internal sealed class ReadService(
         }
     }
 
-    private async Task<QueryResult> QueryAsync(
+    private async ValueTask<QueryResult> QueryAsync(
         string database,
         Statement statement,
         ReadConsistency consistency,

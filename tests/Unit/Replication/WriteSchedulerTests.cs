@@ -390,6 +390,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             _health,
             this,
             _ => throw new NotSupportedException(),
+            () => null,
             _ => throw new NotSupportedException(),
             () => null,
             default,

@@ -2,6 +2,7 @@ using Dapper;
 using DistDb.Data;
 using DistDb.Hosting;
 using DistDb.Sqlite;
+using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 using static DistDb.Tests.System.Sqlite.ReplicatedFile;
 
@@ -208,6 +209,27 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         RequireRefusal("*was deleted or replaced*");
         _file.Restart();
         _file.Run(Rows).Should().Be("old,new");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_write_notices_a_deleted_marker_at_once_and_a_read_soon(bool writes)
+    {
+        CreateFile();
+        using var connection = _file.Open();
+        var read = () => connection.Execute(Rows);
+        read();
+
+        File.Delete(_file.Path);
+
+        if (writes)
+        {
+            connection.Invoking(c => c.Execute(Insert)).Should().Throw<SqliteException>().WithMessage("*was deleted or replaced*");
+            read.Should().Throw<SqliteException>("the write has noticed it for all statements");
+        }
+
+        await Wait.ForAsync(() => read.Should().Throw<SqliteException>().WithMessage("*was deleted or replaced*"));
     }
 
     [Theory]
