@@ -184,6 +184,25 @@ public sealed class NonDeterministicWriteTests
     }
 
     [Scenario]
+    public async Task A_read_replica_yields_if_too_few_voters_have_executed_the_entry_for_a_majority()
+    {
+        await using var cluster = await StartAsync(size: 2, hasExtension: true);
+        await cluster.JoinAsync(2, isReadReplica: true);
+        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
+        using (cluster.Network.Drop(letter => letter is { From: 1, Message: SnapshotRequest }))
+        {
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = 1 + (machine() = 1)");
+            await cluster.UntilAsync(() => cluster[1].Replica.Health.Of("b").IsSuperseded, "node 1 has lost the tie");
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() = 2)");
+
+            // Longer than the replica waits for a winner.
+            await Task.Delay(TimeSpan.FromSeconds(4), cluster.Time);
+        }
+
+        await RequireHealedAsync(cluster, "b", 100);
+    }
+
+    [Scenario]
     public async Task A_vote_ends_with_the_drop_of_its_database()
     {
         await using var cluster = await StartAsync(hasExtension: true);

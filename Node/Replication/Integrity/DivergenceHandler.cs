@@ -211,12 +211,7 @@ internal sealed partial class DivergenceHandler(
             return true;
         }
 
-        // Only a node with the recorded result declares a tie. If there are only copies of such a file, the others yield by themselves.
-        var yields =
-            question.Own != LocalReplayResults.AsRecorded
-            && votes is { IsTie: true, HasRecordedResult: false }
-            && votes.HasFileWith(LocalReplayResults.AsRecorded);
-        var winner = question.Majority ?? (yields ? LocalReplayResults.AsRecorded : null);
+        var winner = question.Majority ?? (votes.ShouldYield(directory.Self) ? LocalReplayResults.AsRecorded : null);
         var isOverdue = waitedMs >= (votes is { IsComplete: true, IsTie: false, Survivor: null } ? PatienceMs : AbsenceMaxMs);
         if (winner is { } effect && (votes.HasFileWith(effect) || !(mayContinue && isOverdue)))
         {

@@ -103,6 +103,20 @@ internal sealed class ReplayVoteTally
         && opponents.TrueForAll(voter => _answers[voter].Kind == VoteKind.InconclusiveResult);
 
     /// <summary>
+    /// Whether a node with another result than the recorded one should give way without waiting for a decision, because no voter will make
+    /// one. Either only copies and learners have the recorded result of a tie, or no voter disputes it at all, and the node is a learner that
+    /// can explain its result without a damaged file. If that learner kept its file, the next comparison would block the voters' too.
+    /// </summary>
+    public bool ShouldYield(NodeId node) =>
+        _answers.TryGetValue(node, out var own)
+        && own.Effect != LocalReplayResults.AsRecorded
+        && HasFileWith(LocalReplayResults.AsRecorded)
+        && (
+            (IsTie && !HasRecordedResult)
+            || (IsComplete && own.Kind == VoteKind.InconclusiveResult && !Opponents(LocalReplayResults.AsRecorded).Any(_members.IsVoter))
+        );
+
+    /// <summary>
     /// Whether a node may be able to send a file with an effect: it has that result, or a copy whose result it cannot tell.
     /// </summary>
     public bool HasFileWith(ulong effect) => _votes.ContainsValue(effect) || _answers.Values.Any(answer => answer.Kind == VoteKind.Copied);
