@@ -145,12 +145,13 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
     private async Task StopOriginAsync(SimulatedMachine origin, SimulatedMachine leader)
     {
         origin = Random.Pick(origin, leader);
-        Task stopping = Task.CompletedTask;
+        var (stopping, pause) = (Task.CompletedTask, Task.CompletedTask);
         var result = await TransactAsync(origin.Process!, Immediate, Increment, () =>
         {
             stopping = StopAsync();
-            return DelayAsync(0.5);
+            return pause = DelayAsync(0.5);
         });
+        Require(pause.IsCompleted, "A node has stopped without waiting for the client of an open transaction.");
         await stopping;
         RequireCommitted(result, "whose node was stopping");
 
