@@ -183,20 +183,23 @@ public sealed class NonDeterministicWriteTests
         await cluster.UntilAsync(() => cluster.Messages.Any(IsEndOfTie), "the vote has ended", TimeSpan.FromSeconds(2));
     }
 
-    [Scenario]
-    public async Task A_read_replica_yields_if_too_few_voters_have_executed_the_entry_for_a_majority()
+    [ScenarioTheory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public async Task A_read_replica_yields_if_too_few_voters_have_executed_the_entry_for_a_majority(int voterCount)
     {
-        await using var cluster = await StartAsync(size: 2, hasExtension: true);
-        await cluster.JoinAsync(2, isReadReplica: true);
-        await cluster.UntilAsync(() => cluster[2].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
+        await using var cluster = await StartAsync(size: voterCount, hasExtension: true);
+        await cluster.JoinAsync(voterCount, isReadReplica: true);
+        await cluster.UntilAsync(() => cluster[voterCount].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
         using (cluster.Network.Drop(letter => letter is { From: 1, Message: SnapshotRequest }))
         {
             await DoAsync(cluster, 0, "b", "UPDATE t SET n = 1 + (machine() = 1)");
-            await cluster.UntilAsync(() => cluster[1].Replica.Health.Of("b").IsSuperseded, "node 1 has lost the tie");
-            await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() = 2)");
+            await cluster.UntilAsync(() => cluster[1].Replica.Health.Of("b").IsSuperseded, "node 1 has lost the vote");
+            await (voterCount == 3 ? cluster.CrashAsync(2) : Task.CompletedTask);
+            await DoAsync(cluster, 0, "b", $"UPDATE t SET n = 100 + (machine() = {voterCount})");
 
-            // Longer than the replica waits for a winner.
-            await Task.Delay(TimeSpan.FromSeconds(4), cluster.Time);
+            // Longer than the replica waits for a silent voter.
+            await Task.Delay(TimeSpan.FromSeconds(12), cluster.Time);
         }
 
         await RequireHealedAsync(cluster, "b", 100);

@@ -211,8 +211,8 @@ internal sealed partial class DivergenceHandler(
             return true;
         }
 
-        var winner = question.Majority ?? (votes.ShouldYield(directory.Self) ? LocalReplayResults.AsRecorded : null);
         var isOverdue = waitedMs >= (votes is { IsComplete: true, IsTie: false, Survivor: null } ? PatienceMs : AbsenceMaxMs);
+        var winner = question.Majority ?? (votes.ShouldYield(directory.Self, isOverdue) ? LocalReplayResults.AsRecorded : null);
         if (winner is { } effect && (votes.HasFileWith(effect) || !(mayContinue && isOverdue)))
         {
             var what = effect == LocalReplayResults.AsRecorded ? "the result that the leader recorded" : "a different result";

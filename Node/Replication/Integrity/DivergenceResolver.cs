@@ -176,7 +176,10 @@ internal sealed class DivergenceResolver(
 
         // A decision lapses when no file with its result is left, for example because the winner of a tie has lost its disk.
         var hasLapsed = question.Majority is { } decided && tally.IsComplete && !tally.HasFileWith(decided);
-        question.Majority = hasLapsed ? tally.Majority : question.Majority ?? tally.Majority;
+
+        // Two nodes can decide at once. If each side kept the decision that it has heard first, they would serve different content.
+        var isOutranked = tally.Decided > question.Majority;
+        question.Majority = hasLapsed || isOutranked ? tally.Majority : question.Majority ?? tally.Majority;
         return tally;
     }
 

@@ -35,8 +35,8 @@ internal sealed class ReplayVoteTally
         // Those who have decided may have replaced their files since, so a node that replays the entry later would get too few votes.
         // If an operator has overruled the leader while a tie was ended, all nodes must pick the same decision, or each side would give up
         // its files. The recorded result is the smallest.
-        var decided = votes.Values.Where(o => o.IsDecided).Max(o => (ulong?)o.Effect);
-        Majority = decided
+        Decided = votes.Values.Where(o => o.IsDecided).Max(o => (ulong?)o.Effect);
+        Majority = Decided
             ?? votes
                 .GroupBy(o => o.Value.Effect, o => (o.Key, o.Value.Origin))
                 .FirstOrDefault(same => IndependentReplicas.AreMajority(members, same, _ => false))
@@ -47,6 +47,9 @@ internal sealed class ReplayVoteTally
 
     /// <summary>The number of voters that must agree.</summary>
     public int Quorum { get; }
+
+    /// <summary>The effect that a node has decided on; the highest one if several have decided at once. Null if none has.</summary>
+    public ulong? Decided { get; }
 
     /// <summary>The effect that a majority of the voters saw, or that was decided on; null if there is none yet.</summary>
     public ulong? Majority { get; }
@@ -107,13 +110,19 @@ internal sealed class ReplayVoteTally
     /// one. Either only copies and learners have the recorded result of a tie, or no voter disputes it at all, and the node is a learner that
     /// can explain its result without a damaged file. If that learner kept its file, the next comparison would block the voters' too.
     /// </summary>
-    public bool ShouldYield(NodeId node) =>
+    /// <param name="node">The node.</param>
+    /// <param name="isOverdue">Whether it has waited long enough for voters that do not answer.</param>
+    public bool ShouldYield(NodeId node, bool isOverdue) =>
         _answers.TryGetValue(node, out var own)
         && own.Effect != LocalReplayResults.AsRecorded
         && HasFileWith(LocalReplayResults.AsRecorded)
         && (
             (IsTie && !HasRecordedResult)
-            || (IsComplete && own.Kind == VoteKind.InconclusiveResult && !Opponents(LocalReplayResults.AsRecorded).Any(_members.IsVoter))
+            || (
+                (IsComplete || isOverdue)
+                && own.Kind == VoteKind.InconclusiveResult
+                && !Opponents(LocalReplayResults.AsRecorded).Any(_members.IsVoter)
+            )
         );
 
     /// <summary>

@@ -124,6 +124,20 @@ public sealed class DivergenceResolverTests : IDisposable
         _health.Of(Main).IsDisputed.Should().BeFalse("nothing applied is suspect");
     }
 
+    [Theory]
+    [InlineData(Recorded, Other)]
+    [InlineData(Other, Recorded)]
+    public void Of_two_decisions_the_same_one_wins_in_whichever_order_they_arrive(ulong first, ulong second)
+    {
+        OnDivergence();
+        _resolver.Receive(_learner, Vote(_learner, _entry, first, isQuestion: false) with { IsDecided = true }, 0);
+        _resolver.Sweep(0).Single().Majority.Should().Be(first);
+
+        _resolver.Receive(_one, Vote(_one, _entry, second, isQuestion: false) with { IsDecided = true }, 100);
+
+        _resolver.Sweep(100).Single().Majority.Should().Be(Other);
+    }
+
     [Fact]
     public void Only_the_latest_vote_of_each_voter_counts_until_it_expires()
     {
