@@ -445,7 +445,18 @@ internal sealed class ReadPool : IDisposable
         var now = _runtime.Time.GetTimestamp();
         if (!isOpen || now >= Volatile.Read(ref _nextCheckAt))
         {
-            CheckFile();
+            try
+            {
+                CheckFile();
+            }
+            catch (StorageFailedException)
+            {
+                // It must not become idle, or the next query could use it without a check.
+                reader.Dispose();
+                reader = null;
+                throw;
+            }
+
             Volatile.Write(ref _nextCheckAt, now + (_runtime.Time.TimestampFrequency / 1000));
         }
     }
