@@ -61,7 +61,7 @@ namespace DistDb.Node.Transport;
 /// 45 QualifiedVote          as 34, then kind:byte
 /// 46 ResumeRequest          as 28, then point work age-ms
 ///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none) spent-ms
-/// 47 ResumableReply         as 29, then point is-grant:bool
+/// 47 ResumableReply         as 29, then point is-grant:bool [position of the grant]
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -454,9 +454,13 @@ internal static class PeerMessageCodec
 
         if (message.Point is { } point)
         {
-            // A grant has the same position and context.
+            // A grant has the same context.
             WritePoint(writer, point);
             writer.WriteBool(message.Grant is not null);
+            if (message.Grant is { } grant)
+            {
+                writer.WriteSigned(grant.Position.Value);
+            }
         }
         else if (message.Grant is var (position, context))
         {
@@ -693,7 +697,7 @@ internal static class PeerMessageCodec
             case MessageKind.ResumableReply:
                 var resumable = ReadTransactionReply(ref reader);
                 var point = ReadPoint(ref reader, resumable.Transaction);
-                return resumable with { Point = point, Grant = reader.ReadBool() ? new(point.Position, point.Context) : null };
+                return resumable with { Point = point, Grant = reader.ReadBool() ? new(ReadIndex(ref reader), point.Context) : null };
             case MessageKind.LockGrant:
                 var reply = ReadTransactionReply(ref reader);
                 return reply with { Grant = new(ReadIndex(ref reader), new(reply.Transaction, reader.ReadSigned(), reader.ReadFixed64())) };

@@ -45,7 +45,7 @@ public sealed class PeerMessageCodecTests
             reply,
             reply with
             {
-                Grant = new(point.Position, point.Context),
+                Grant = new(new(4), point.Context),
             },
             new ReplayVote(new(3), 4, IsQuestion: false, "main", 5) { Kind = VoteKind.NoFile },
         ];
