@@ -221,6 +221,28 @@ public sealed class ResumptionTests
     }
 
     [Scenario]
+    public async Task An_active_transaction_outlasts_a_slow_sync_of_its_node()
+    {
+        await using var cluster = await StartAsync();
+        using var transaction = await BeginAsync(cluster, _immediate, Increment);
+        var waiting = TenantCluster.DoAsync(cluster, 2, "a", Increment);
+
+        // The node confirms no entries meanwhile, so the leader's Raft loop hears nothing from it.
+        cluster.Machines[1].Disk.Hangs = true;
+        await TenantCluster.WriteAsync(cluster, 0, "b");
+        for (var count = 0; count < 8; count++)
+        {
+            await Task.Delay(TimeSpan.FromSeconds(0.1), cluster.Time);
+            await RunAsync(transaction, Increment);
+        }
+
+        cluster.Machines[1].Disk.Hangs = false;
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        await waiting;
+        (await ValuesAsync(cluster)).Should().Equal(10);
+    }
+
+    [Scenario]
     public async Task A_node_that_stops_refuses_new_transactions_and_waits_for_the_active_ones()
     {
         await using var cluster = await StartAsync();

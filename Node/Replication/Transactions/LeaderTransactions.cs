@@ -44,6 +44,9 @@ internal sealed class LeaderTransactions(
     private readonly Dictionary<Guid, LeaderTransaction> _all = [];
 
     private readonly Dictionary<string, DatabaseTransactions> _byDatabase = [];
+
+    // Until when each node counts as alive because of its last new request. A repeated one does not count: its node may hear nothing.
+    private readonly Dictionary<NodeId, Deadline> _activeUntil = [];
     private readonly ConflictQueues _conflicts = new(runtime.Time);
 
     // What the current event does once it has released the lock, because that wakes other threads.
@@ -90,6 +93,7 @@ internal sealed class LeaderTransactions(
             {
                 var transaction = _all.GetValueOrDefault(request.Transaction);
                 transaction?.IdleAt = runtime.Time.DeadlineAfter(limits.Idle);
+                NoteActive(from);
                 if (transaction is { Stage: Delegated } && request.Delegated is { } work)
                 {
                     transaction.Spent = TimeSpan.FromMilliseconds((long)transaction.Start.ReadsMs + work.SpentMs);
@@ -563,6 +567,7 @@ internal sealed class LeaderTransactions(
         }
 
         var returnedBytes = transaction.Stage is Delegated ? TakeBack(transaction, request.Delegated) : 0;
+        NoteActive(from);
         transaction.Move(new Waiting(request));
         transaction.Number = request.Number;
         transaction.RequestDeadline = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
@@ -731,8 +736,13 @@ internal sealed class LeaderTransactions(
         }
 
         var wasRestarted = origin.Incarnation != 0 && origin.Incarnation != transaction.Incarnation;
-        return wasRestarted || (origin.IsSilent && IsAwaited(transaction));
+
+        // A node confirms no entries during a slow sync, or just after its start, but its transactions continue.
+        var isActive = _activeUntil.TryGetValue(transaction.Origin, out var until) && !until.HasPassed;
+        return wasRestarted || (origin.IsSilent && !isActive && IsAwaited(transaction));
     }
+
+    private void NoteActive(NodeId node) => _activeUntil[node] = runtime.Time.DeadlineAfter(limits.OriginSilenceMax / 2);
 
     /// <summary>
     /// Whether others wait for a transaction. Concurrent ones are in no queue, but do not run next to a long lock holder either.
