@@ -109,7 +109,11 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         }
     }
 
-    private async Task PayOutAsync() =>
+    /// <summary>Followers leave out a changed transaction only when the cluster has been upgraded.</summary>
+    private Task PayOutAsync() =>
+        changed.Node!.Topology.Protocol < ProtocolVersion.ChangedTransactionsAreLeftOut ? WriteBackAsync() : DebitAndPayAsync();
+
+    private async Task DebitAndPayAsync() =>
         await RunAsync(
             await Cluster.DrawProcessAsync(),
             NewOptions(),
