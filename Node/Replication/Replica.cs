@@ -213,7 +213,18 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies, Health);
             var verdicts = new VerdictHandler(Directory, Health, Copies, Verifier, resolver, Repair, instruments, time, logger);
             Verifier.Finished += verdicts.OnVerified;
-            Divergences = new(Databases, Health, Directory, Scheduler, resolver, Verifier, Repair, time, logger);
+            Divergences = new(
+                Databases,
+                Health,
+                Directory,
+                Scheduler,
+                resolver,
+                Verifier,
+                Repair,
+                peer => transport.StateOf(peer).IsConnected,
+                time,
+                logger
+            );
             RepairReporter = new(Health, Requests, Divergences, logger);
             var source = new SnapshotSource(
                 Databases,

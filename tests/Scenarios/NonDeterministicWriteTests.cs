@@ -77,8 +77,10 @@ public sealed class NonDeterministicWriteTests
         await DoAsync(cluster, 0, "b", "UPDATE earlier SET note = 'still there'");
     }
 
-    [Scenario]
-    public async Task A_winner_that_has_lost_its_disk_and_replays_the_recorded_result_as_a_learner_ends_the_tie_again()
+    [ScenarioTheory]
+    [InlineData(0)]
+    [InlineData(7)] // By then, the others have forgotten its earlier vote.
+    public async Task A_winner_that_has_lost_its_disk_and_replays_the_recorded_result_as_a_learner_ends_the_tie_again(int lateSeconds)
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options, hasExtension: true);
         using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
@@ -94,7 +96,10 @@ public sealed class NonDeterministicWriteTests
         // It stays a learner while the leader takes it to be far behind.
         using (cluster.Network.Drop(letter => letter is { From: 0, Raft: AppendEntriesAccepted }))
         {
+            var entries = cluster.Network.Hold(letter => letter is { To: 0, Raft: AppendEntries { Entries.Count: > 0 } });
             await cluster.StartAsync(0);
+            await Task.Delay(TimeSpan.FromSeconds(lateSeconds), cluster.Time);
+            entries.Release();
             await cluster.UntilAsync(() => cluster.Messages.Count(IsEndOfTie) == 2, "node 0 has ended the tie again");
             cluster[1].Topology.Membership.IsVoter(new(0)).Should().BeFalse();
         }

@@ -20,6 +20,7 @@ internal sealed partial class DivergenceHandler(
     DivergenceResolver resolver,
     ReplicaVerifier verifier,
     RepairCoordinator repair,
+    Func<NodeId, bool> isConnected,
     TimeProvider time,
     ILogger logger
 )
@@ -199,7 +200,10 @@ internal sealed partial class DivergenceHandler(
             return !file.IsStoppedByBug;
         }
 
-        if (question.Majority is null && mayContinue && votes.Survivor == directory.Self)
+        // A node that has lost its disk returns as a learner, and may get the recorded result again when it replays the log. It would then
+        // see no reason to ask, and would keep another content than the survivor's.
+        var mayStillAnswer = directory.Peers.Any(peer => isConnected(peer) && !votes.HasAnswerOf(peer));
+        if (question.Majority is null && mayContinue && votes.Survivor == directory.Self && !mayStillAnswer)
         {
             Win(question, Ruling.Survivor);
             return true;

@@ -130,6 +130,9 @@ internal sealed class ReplayVoteTally
     /// </summary>
     public bool HasFileWith(ulong effect) => _votes.ContainsValue(effect) || _answers.Values.Any(answer => answer.Kind == VoteKind.Copied);
 
+    /// <summary>Whether a node has reported its result, or has abstained.</summary>
+    public bool HasAnswerOf(NodeId node) => _answers.ContainsKey(node);
+
     /// <summary>Members that saw a different effect.</summary>
     public IReadOnlyList<NodeId> Opponents(ulong effect) =>
         [.. _members.Members.Select(m => m.Id).Where(m => _votes.TryGetValue(m, out var its) && its != effect)];
