@@ -34,12 +34,14 @@ internal sealed record Target(
     /// <param name="servers">The cluster.</param>
     /// <param name="ports">The nodes' ports on loopback; the provider begins with the first.</param>
     /// <param name="mode">Applies to all workloads except EF Core's.</param>
-    public static Target DistDb(Peer servers, IEnumerable<int> ports, BeginMode mode)
+    /// <param name="readsLocally">Whether reads have the consistency <c>local</c> instead of the default.</param>
+    public static Target DistDb(Peer servers, IEnumerable<int> ports, BeginMode mode, bool readsLocally = false)
     {
         var defaults = $"Servers={string.Join(',', ports.Select(port => $"http://127.0.0.1:{port}"))}";
+        defaults += readsLocally ? ";Consistency=local" : "";
         var settings = mode == BeginMode.Concurrent ? $"{defaults};Transaction Mode=Concurrent" : defaults;
         return new(
-            "distdb",
+            readsLocally ? "distdb, local" : "distdb",
             () => new DistDbConnection(settings),
             async connection =>
                 mode == BeginMode.Deferred

@@ -15,8 +15,8 @@ internal sealed record ProviderCase(string Name, Application Application, int Ca
     public static IReadOnlyList<ProviderCase> All { get; } =
     [
         new("key", _keyRead, Callers: 64) { HasMultiplexing = true },
-        new("key-alone", _keyRead, Callers: 1),
-        new("ef-row", new EntityRead(), Callers: 16),
+        new("key-alone", _keyRead, Callers: 1) { HasLocalReads = true },
+        new("ef-row", new EntityRead(), Callers: 16) { HasLocalReads = true },
         new("rows", _largeResult, Callers: 1),
         new("rows-embedded", _largeResult, Callers: 1) { IsEmbedded = true },
         new("blobs", new BlobRead(), Callers: 1),
@@ -27,6 +27,9 @@ internal sealed record ProviderCase(string Name, Application Application, int Ca
     /// <summary>Whether DistDb is a single node in this process, instead of the cluster.</summary>
     public bool IsEmbedded { get; init; }
 
-    /// <summary>Whether PostgreSQL is also measured with Npgsql's <c>Multiplexing</c>.</summary>
+    /// <summary>Whether DistDb is also measured with <c>local</c> reads, which shows the cost of the default, <c>leased</c>.</summary>
+    public bool HasLocalReads { get; init; }
+
+    /// <summary>Whether PostgreSQL is also measured with Npgsql's <c>Multiplexing</c>. It implies <see cref="HasLocalReads"/>.</summary>
     public bool HasMultiplexing { get; init; }
 }

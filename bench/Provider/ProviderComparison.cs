@@ -30,7 +30,9 @@ internal sealed class ProviderComparison(IReadOnlyList<ProviderCase> cases, Comp
         await Task.WhenAll(distDb.StartAsync(cancellation), postgres.StartAsync(cancellation));
         await using var node = cases.Any(one => one.IsEmbedded) ? await DistDbNode.StartTemporaryAsync(null, cancellation) : null;
 
-        var cluster = Target.DistDb(distDb, await distDb.PortsFromLeaderAsync(cancellation), BeginMode.Immediate);
+        var ports = await distDb.PortsFromLeaderAsync(cancellation);
+        var cluster = Target.DistDb(distDb, ports, BeginMode.Immediate);
+        var local = Target.DistDb(distDb, ports, BeginMode.Immediate, readsLocally: true);
         var embedded = node is null ? null : Target.Embedded(node.CreateDataSource("main"));
         var pooled = Target.Postgres(postgres, postgres.PrimaryPort);
         var multiplexed = Target.Postgres(postgres, postgres.PrimaryPort, isMultiplexed: true);
@@ -45,7 +47,8 @@ internal sealed class ProviderComparison(IReadOnlyList<ProviderCase> cases, Comp
             one switch
             {
                 { IsEmbedded: true } => [embedded!, pooled],
-                { HasMultiplexing: true } => [cluster, pooled, multiplexed],
+                { HasMultiplexing: true } => [cluster, local, pooled, multiplexed],
+                { HasLocalReads: true } => [cluster, local, pooled],
                 _ => [cluster, pooled],
             };
     }
