@@ -91,12 +91,17 @@ internal sealed class ReplayVoteTally
             var counts = _votes.Where(vote => _members.IsVoter(vote.Key)).CountBy(vote => vote.Value).Select(same => same.Value).ToList();
             var voteCount = _votes.Count(vote => _members.IsVoter(vote.Key) && vote.Value == LocalReplayResults.AsRecorded);
             var independentCount = _independentCounts.GetValueOrDefault(LocalReplayResults.AsRecorded);
+            var isOutnumbered = independentCount < _independentCounts.Values.DefaultIfEmpty().Max();
+
+            // A voter that abstains would probably have agreed with the most common result. Of four voters, a changed file on the leader
+            // would otherwise replace two good ones, only because the fourth is catching up.
+            var unknownCount = _members.Voters.Count(voter => isOutnumbered ? !_votes.ContainsKey(voter) : !_answers.ContainsKey(voter));
 
             // With two independent replicas, a single damaged file on the leader would be enough to replace the only good one and its
             // copies.
             return _independentCounts.Values.Sum() > 2
-                && counts.DefaultIfEmpty().Max() + _members.Voters.Count(voter => !_answers.ContainsKey(voter)) < Quorum
-                && (independentCount == voteCount || independentCount == _independentCounts.Values.Max());
+                && counts.DefaultIfEmpty().Max() + unknownCount < Quorum
+                && (independentCount == voteCount || !isOutnumbered);
         }
     }
 

@@ -1,5 +1,6 @@
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Transport;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -8,7 +9,8 @@ public sealed class ReplayVoteTallyTests
     private const ulong Recorded = LocalReplayResults.AsRecorded;
 
     /// <summary>
-    /// Votes of nodes 0, 1, ...: <c>r</c> for the recorded effect, another letter for a different one, <c>-</c> for no vote.
+    /// Votes of nodes 0, 1, ...: <c>r</c> for the recorded effect, another letter for a different one, <c>-</c> for no vote, and
+    /// <c>a</c> for an abstention.
     /// </summary>
     [Theory]
     [InlineData("r--", 3, null)]
@@ -57,6 +59,7 @@ public sealed class ReplayVoteTallyTests
     [InlineData("rxx-", 4, false)]
     [InlineData("rxyz-", 5, true)]
     [InlineData("rxxy-", 5, false)]
+    [InlineData("rxya", 4, true)]
     public void It_is_a_tie_only_if_the_missing_votes_cannot_make_a_majority(string votes, int voters, bool isTie) =>
         Judge(votes, voters).IsTie.Should().Be(isTie);
 
@@ -71,6 +74,23 @@ public sealed class ReplayVoteTallyTests
         string origins,
         bool isTie
     ) => Judge(votes, votes.Length, origins).IsTie.Should().Be(isTie);
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    [InlineData(4)]
+    [InlineData(5)]
+    [InlineData(6)]
+    public void One_changed_file_on_the_leader_wins_no_tie_whoever_abstains_or_is_silent(int voterCount)
+    {
+        IEnumerable<string> all = ["r"];
+        for (var count = 1; count < voterCount; count++)
+        {
+            all = all.SelectMany(votes => "xa-".Select(next => votes + next));
+        }
+
+        all.Where(votes => votes.Contains('x') && Judge(votes, voterCount).IsTie).Should().BeEmpty();
+    }
 
     [Fact]
     public void The_description_lists_the_votes_and_the_missing_nodes()
@@ -95,7 +115,10 @@ public sealed class ReplayVoteTallyTests
             votes
                 .Select((c, n) => (c, n))
                 .Where(o => o.c != '-')
-                .ToDictionary(o => new NodeId(o.n), o => new EffectVote(Vote(o.c), origins[o.n]))
+                .ToDictionary(
+                    o => new NodeId(o.n),
+                    o => o.c == 'a' ? new(0, 0) { Kind = VoteKind.NoFile } : new EffectVote(Vote(o.c), origins[o.n])
+                )
         );
 
     private static ulong Vote(char c) => c == 'r' ? Recorded : c;
