@@ -29,16 +29,23 @@ public sealed class SqlFeatureTests
     {
         var previous = Environment.GetEnvironmentVariable("PREVIOUS_DISTDB") ?? throw Prerequisites.Missing("tests/run.sh upgrade");
 
-        // Two new nodes would otherwise form the cluster with their own protocol if the third one is slow to start.
-        string[] options = ["--timeout", "50s", "--slow-elections"];
-        bool IsPrevious(int id) => (id < 2) == isLeaderPrevious;
-        await using var cluster = ProcessCluster.Create(2, id => IsPrevious(id) ? options : [.. options, "--postpone-upgrade"]);
-        foreach (var node in cluster.Nodes.Where(node => IsPrevious(node.Id)))
+        // The previous release forms the cluster, and some nodes are then upgraded. In a new mixed cluster, the protocol would depend on
+        // which node happens to lead first.
+        await using var cluster = ProcessCluster.Create(2, _ => ["--timeout", "50s", "--slow-elections"]);
+        foreach (var node in cluster.Nodes)
         {
             node.Executable = previous;
         }
 
         cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        foreach (var node in cluster.Nodes.Where(node => (node.Id < 2) != isLeaderPrevious))
+        {
+            (await node.StopAsync()).Should().Be(0);
+            node.Executable = DistDbProcess.Executable;
+            await cluster.RestartAsync(node);
+        }
+
         await cluster.WaitUntilReadyAsync();
         if (await cluster.FindLeaderAsync() == cluster[2])
         {
