@@ -223,14 +223,14 @@ public sealed class ResumptionTests
     [Scenario]
     public async Task An_active_transaction_outlasts_a_slow_sync_of_its_node()
     {
-        await using var cluster = await StartAsync();
+        await using var cluster = await StartWithDefaultLimitsAsync();
         using var transaction = await BeginAsync(cluster, _immediate, Increment);
         var waiting = TenantCluster.DoAsync(cluster, 2, "a", Increment);
 
-        // The node confirms no entries meanwhile, so the leader's Raft loop hears nothing from it.
+        // The node repeats its last confirmation for a second. After that, the leader's Raft loop hears nothing from it.
         cluster.Machines[1].Disk.Hangs = true;
         await TenantCluster.WriteAsync(cluster, 0, "b");
-        for (var count = 0; count < 8; count++)
+        for (var count = 0; count < 24; count++)
         {
             await Task.Delay(TimeSpan.FromSeconds(0.1), cluster.Time);
             await RunAsync(transaction, Increment);
@@ -239,7 +239,22 @@ public sealed class ResumptionTests
         cluster.Machines[1].Disk.Hangs = false;
         (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
         await waiting;
-        (await ValuesAsync(cluster)).Should().Equal(10);
+        (await ValuesAsync(cluster)).Should().Equal(26);
+    }
+
+    [Scenario]
+    public async Task A_node_that_hears_nothing_does_not_keep_the_write_lock_with_its_messages()
+    {
+        await using var cluster = await StartWithDefaultLimitsAsync();
+        using var transaction = await BeginAsync(cluster, _immediate, Increment);
+        using var deaf = cluster.Network.Drop(letter => letter.To == 1);
+
+        // Only the leader executes this statement, so the node returns the lock, and waits for the answer.
+        var running = transaction.RunAsync(ScenarioCluster.Sql("SELECT count(*) FROM sqlite_schema"), _limit, default);
+
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
+        deaf.Remove();
+        (await running).IsOver.Should().BeTrue();
     }
 
     [Scenario]
@@ -262,6 +277,10 @@ public sealed class ResumptionTests
     }
 
     private static Task<ScenarioCluster> StartAsync() => TenantCluster.StartAsync(ScenarioCluster.Options);
+
+    /// <summary>In other scenarios, the leader waits a minute for a silent node.</summary>
+    private static Task<ScenarioCluster> StartWithDefaultLimitsAsync() =>
+        TenantCluster.StartAsync(ScenarioCluster.Options with { Transactions = new() });
 
     private static async Task FailOverAsync(ScenarioCluster cluster)
     {

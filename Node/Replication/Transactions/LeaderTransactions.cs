@@ -93,9 +93,10 @@ internal sealed class LeaderTransactions(
             {
                 var transaction = _all.GetValueOrDefault(request.Transaction);
                 transaction?.IdleAt = runtime.Time.DeadlineAfter(limits.Idle);
-                NoteActive(from);
                 if (transaction is { Stage: Delegated } && request.Delegated is { } work)
                 {
+                    // Only in this stage: a node that has returned the lock also sends these while it waits for an answer in vain.
+                    NoteActive(from);
                     transaction.Spent = TimeSpan.FromMilliseconds((long)transaction.Start.ReadsMs + work.SpentMs);
                 }
                 else if (request.Delegated is not null && _ended.Find(request.Transaction) is { } reason)
