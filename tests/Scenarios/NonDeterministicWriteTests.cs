@@ -107,6 +107,27 @@ public sealed class NonDeterministicWriteTests
         await RequireHealedAsync(cluster, "b", 100);
     }
 
+    [Scenario]
+    [Trait("Suite", "extended")]
+    public async Task A_survivor_does_not_wait_for_ever_for_a_read_replica_that_never_answers()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        await cluster.JoinAsync(3, isReadReplica: true);
+        await cluster.UntilAsync(() => cluster[3].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
+        using var answers = cluster.Network.Drop(letter => letter is { From: 3, Message: ReplayVote });
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
+        {
+            await DoAsync(cluster, 0, "b", Tie);
+            await cluster.UntilAsync(() => cluster[1].Replica.Health.Of("b").IsSuperseded, "node 1 has lost the tie");
+            await cluster.StopAsync(0);
+        }
+
+        cluster.DeleteDatabase(0, "b");
+        await cluster.StartAsync(0);
+
+        await cluster.UntilAsync(() => cluster.Messages.Any(message => message.Contains("No node is left that has")), "a survivor has won");
+    }
+
     [ScenarioTheory]
     [Trait("Suite", "extended")]
     [InlineData(false)]

@@ -31,6 +31,9 @@ internal sealed partial class DivergenceHandler(
     /// <summary>How long a lane waits for a voter that does not answer. That is enough for a restart.</summary>
     private const long AbsenceMaxMs = 10_000;
 
+    /// <summary>How long a survivor waits for a connected learner. One with a full disk, or of the previous release, may never answer.</summary>
+    private const long LearnerWaitMaxMs = 30_000;
+
     // The databases whose content here is right by an operator's decision, while that is carried out.
     private readonly ConcurrentDictionary<string, bool> _kept = [];
 
@@ -202,7 +205,8 @@ internal sealed partial class DivergenceHandler(
 
         // A node that has lost its disk returns as a learner, and may get the recorded result again when it replays the log. It would then
         // see no reason to ask, and would keep another content than the survivor's.
-        var mayStillAnswer = directory.Peers.Any(peer => isConnected(peer) && !votes.HasAnswerOf(peer));
+        var mayStillAnswer =
+            question.SurvivorAgeMs < LearnerWaitMaxMs && directory.Peers.Any(peer => isConnected(peer) && !votes.HasAnswerOf(peer));
         if (question.Majority is null && mayContinue && votes.Survivor == directory.Self && !mayStillAnswer)
         {
             Win(question, Ruling.Survivor);

@@ -94,7 +94,13 @@ internal sealed class DivergenceResolver(
                     && (IsWaitingAt(question) || IsSuspect(question, mine, tally))
                 )
                 {
-                    open.Add(new(question.Index, question.Database, mine, question.Majority, tally, question.OpenedAtMs));
+                    question.SurvivorSinceMs = tally.Survivor is null ? null : question.SurvivorSinceMs ?? nowMs;
+                    open.Add(
+                        new(question.Index, question.Database, mine, question.Majority, tally, question.OpenedAtMs)
+                        {
+                            SurvivorAgeMs = nowMs - question.SurvivorSinceMs ?? 0,
+                        }
+                    );
                     if (nowMs - question.AskedAtMs >= AskAgainMs)
                     {
                         question.AskedAtMs = nowMs;
@@ -229,6 +235,9 @@ internal sealed class DivergenceResolver(
         /// <summary>The effect that a majority of the voters saw, once known. It stays, even if voters stop responding.</summary>
         public ulong? Majority { get; set; }
 
+        /// <summary>Since when the votes have had a <see cref="ReplayVoteTally.Survivor"/>; null if they have none.</summary>
+        public long? SurvivorSinceMs { get; set; }
+
         public long AskedAtMs { get; set; } = long.MinValue / 2;
     }
 }
@@ -239,4 +248,8 @@ internal sealed class DivergenceResolver(
 /// <param name="Majority">The effect that a majority of the voters saw; null if unknown.</param>
 /// <param name="Votes">The votes so far.</param>
 /// <param name="SinceMs">When the question was opened.</param>
-internal sealed record OpenQuestion(LogIndex Index, string Database, ulong Own, ulong? Majority, ReplayVoteTally Votes, long SinceMs);
+internal sealed record OpenQuestion(LogIndex Index, string Database, ulong Own, ulong? Majority, ReplayVoteTally Votes, long SinceMs)
+{
+    /// <summary>For how many milliseconds the votes have had a <see cref="ReplayVoteTally.Survivor"/>; 0 if they have none.</summary>
+    public long SurvivorAgeMs { get; init; }
+}
