@@ -11,8 +11,8 @@ namespace DistDb.Sqlite;
 internal sealed class ParsedStatement
 {
     /// <summary>
-    /// Longer texts are usually scripts. The application prepares what remains after each statement, so decoding all of that each time would
-    /// take quadratic time.
+    /// Longer texts are usually scripts. The application prepares what remains after each statement, so decoding all of that each time
+    /// would take quadratic time.
     /// </summary>
     private const int CachedBytesMax = 8 << 10;
 

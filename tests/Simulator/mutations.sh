@@ -104,7 +104,8 @@ mutate resumed-without-last-statement $transactions/TransactionHistory.cs '[.. _
 mutate resumption-not-awaited $transactions/ResumptionWait.cs 'return _awaited.Count > 0;' 'return false;'
 mutate commit-not-resumed $transactions/Transaction.cs 'IsOver || _history is null ||' '_stage is not Open || _history is null ||'
 mutate resumed-commit-keeps-lock $transactions/Transaction.cs ' || leader.Resumed is not null' ''
-mutate resumed-after-restore $transactions/TransactionExecutor.cs '&& databases.MayBeReplacedAfter(' '&& false && databases.MayBeReplacedAfter('
+mutate resumed-after-restore $transactions/TransactionExecutor.cs '&& databases.MayBeReplacedAfter(' \
+  '&& false && databases.MayBeReplacedAfter('
 mutate resumed-with-new-age $transactions/LeaderTransactions.cs 'resumption?.AgeMs ?? 0' '0'
 mutate stop-does-not-drain $transactions/TransactionRegistry.cs 'open => !open.IsIdle' 'open => false'
 

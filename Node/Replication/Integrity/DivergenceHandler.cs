@@ -31,7 +31,7 @@ internal sealed partial class DivergenceHandler(
     /// <summary>How long a lane waits for a voter that does not answer. That is enough for a restart.</summary>
     private const long AbsenceMaxMs = 10_000;
 
-    /// <summary>How long a survivor waits for a connected learner. One with a full disk, or of the previous release, may never answer.</summary>
+    /// <summary>How long a survivor waits for a connected learner. One with a full disk, or with version 0.5, may never answer.</summary>
     private const long LearnerWaitMaxMs = 30_000;
 
     // The databases whose content here is right by an operator's decision, while that is carried out.

@@ -112,8 +112,9 @@ internal sealed class ReplayVoteTally
 
     /// <summary>
     /// Whether a node with another result than the recorded one should give way without waiting for a decision, because no voter will make
-    /// one. Either only copies and learners have the recorded result of a tie, or no voter disputes it at all, and the node is a learner that
-    /// can explain its result without a damaged file. If that learner kept its file, the next comparison would block the voters' too.
+    /// one. That is so if only copies and learners have the recorded result of a tie. It is also so if no voter disputes that result, and
+    /// the node is a learner that can explain its own without a damaged file. If it kept its file, the next comparison would block the
+    /// voters' files too.
     /// </summary>
     /// <param name="node">The node.</param>
     /// <param name="isOverdue">Whether it has waited long enough for voters that do not answer.</param>

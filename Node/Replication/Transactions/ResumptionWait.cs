@@ -55,8 +55,8 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
     }
 
     /// <summary>
-    /// Counts a request that the leader has queued. A node announces the number of its transactions, because that small message can overtake
-    /// a large transaction, which travels on another connection.
+    /// Counts a request that the leader has queued. A node announces the number of its transactions, because that small message can
+    /// overtake a large transaction, which travels on another connection.
     /// </summary>
     public void Received(NodeId node, TransactionRequest request)
     {
