@@ -96,7 +96,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     }
 
     /// <summary>Checks the file before a statement.</summary>
-    /// <param name="onlyReads">Whether a check from the last millisecond is enough. Its system call is slower than a query.</param>
+    /// <param name="onlyReads">Whether a check from the last millisecond is enough. It costs about as much as a simple query.</param>
     /// <exception cref="DistDbException">It is no longer the marker.</exception>
     public void RequireIntact(bool onlyReads)
     {
