@@ -41,6 +41,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: the leader tells a transaction's node how to resume the transaction at the next leader.</summary>
     public const int ResumedTransactions = Release06;
+
+    /// <summary>Gate: the offer of a snapshot says whether a comparison has confirmed its file, in addition to the file's origin.</summary>
+    public const int ConfirmedOffers = Release06;
 }
 
 /// <summary>

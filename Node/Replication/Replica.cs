@@ -211,7 +211,18 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Protocol = () => Applied.Rules.Protocol,
             };
             Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies, Health);
-            var verdicts = new VerdictHandler(Directory, Health, Copies, Verifier, resolver, Repair, instruments, time, logger);
+            var verdicts = new VerdictHandler(
+                Directory,
+                Health,
+                Copies,
+                Verifier,
+                resolver,
+                Repair,
+                () => Applied.Rules.Protocol,
+                instruments,
+                time,
+                logger
+            );
             Verifier.Finished += verdicts.OnVerified;
             Divergences = new(
                 Databases,
@@ -230,7 +241,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Databases,
                 Log,
                 (name, minIndex) => Pinner.PinAsync(name, minIndex, CancellationToken.None),
-                verdicts.OriginOfCopy,
+                verdicts.DescribeCopy,
                 (name, reason) => Repair.Condemn(new(reason, name)),
                 Holdings.FindBaseFor,
                 () => Raft.Leadership.Term

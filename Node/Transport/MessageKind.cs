@@ -51,4 +51,5 @@ internal enum MessageKind : byte
     QualifiedVote = 45,
     ResumeRequest = 46,
     ResumableReply = 47,
+    ConfirmedOffer = 48,
 }

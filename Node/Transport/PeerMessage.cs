@@ -129,8 +129,14 @@ internal sealed record SnapshotRequest(LogIndex MinIndex, string Database = Data
 /// <param name="ByteCount">The size of the file, in bytes.</param>
 internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, Term Term, Term CreatedIn, long ByteCount) : PeerMessage
 {
-    /// <summary>The log id of the node whose faults the file may have; 0 if a comparison has confirmed it.</summary>
+    /// <summary>The log id of the node whose faults the file may have. Release 0.5 sends 0 for a confirmed file.</summary>
     public ulong Origin { get; init; }
+
+    /// <summary>Whether a comparison has confirmed the sender's file. If the copy is bad, that then points to the receiver.</summary>
+    public bool IsConfirmed { get; init; }
+
+    /// <inheritdoc/>
+    public override int Protocol => IsConfirmed ? ProtocolVersion.ConfirmedOffers : ProtocolVersion.Oldest;
 
     /// <summary>With the cluster's file: for each file, the last entry up to the snapshot's that has changed it.</summary>
     public IReadOnlyDictionary<string, long> Positions { get; init; } = new Dictionary<string, long>();

@@ -62,6 +62,7 @@ namespace DistDb.Node.Transport;
 /// 46 ResumeRequest          as 28, then point work age-ms
 ///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none) spent-ms
 /// 47 ResumableReply         as 29, then point is-grant:bool [position of the grant]
+/// 48 ConfirmedOffer         as 38; entry-bytes may be 0
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -129,7 +130,11 @@ internal static class PeerMessageCodec
                 writer.WriteText(m.Database);
                 break;
             case SnapshotOffer m:
-                writer.WriteByte((byte)(m.EntryBytes == 0 ? MessageKind.SnapshotOffer : MessageKind.SnapshotOfferWithEntries));
+                var offerKind =
+                    m.IsConfirmed ? MessageKind.ConfirmedOffer
+                    : m.EntryBytes == 0 ? MessageKind.SnapshotOffer
+                    : MessageKind.SnapshotOfferWithEntries;
+                writer.WriteByte((byte)offerKind);
                 writer.WriteFixed64(m.Id);
                 writer.WriteText(m.Database);
                 writer.WriteSigned(m.Index.Value);
@@ -144,7 +149,7 @@ internal static class PeerMessageCodec
                     writer.WriteSigned(position);
                 }
 
-                if (m.EntryBytes != 0)
+                if (offerKind != MessageKind.SnapshotOffer)
                 {
                     writer.WriteSigned(m.EntryBytes);
                 }
@@ -255,7 +260,12 @@ internal static class PeerMessageCodec
 
     /// <summary>Whether an incomplete frame begins with a <see cref="SnapshotOffer"/> or <see cref="SnapshotChunk"/>.</summary>
     public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) =>
-        frame is [(byte)MessageKind.SnapshotOffer or (byte)MessageKind.SnapshotOfferWithEntries or (byte)MessageKind.SnapshotChunk, ..];
+        frame is [var kind, ..]
+        && (MessageKind)kind
+            is MessageKind.SnapshotOffer
+                or MessageKind.SnapshotOfferWithEntries
+                or MessageKind.ConfirmedOffer
+                or MessageKind.SnapshotChunk;
 
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
@@ -662,7 +672,7 @@ internal static class PeerMessageCodec
                 };
             case MessageKind.SnapshotRequest:
                 return new SnapshotRequest(ReadIndex(ref reader), reader.ReadText());
-            case MessageKind.SnapshotOffer or MessageKind.SnapshotOfferWithEntries:
+            case MessageKind.SnapshotOffer or MessageKind.SnapshotOfferWithEntries or MessageKind.ConfirmedOffer:
                 return new SnapshotOffer(
                     reader.ReadFixed64(),
                     reader.ReadText(),
@@ -673,8 +683,9 @@ internal static class PeerMessageCodec
                 )
                 {
                     Origin = reader.ReadFixed64(),
+                    IsConfirmed = kind == MessageKind.ConfirmedOffer,
                     Positions = ReadPositions(ref reader),
-                    EntryBytes = kind == MessageKind.SnapshotOffer ? 0 : ReadSnapshotBytes(ref reader),
+                    EntryBytes = kind == MessageKind.SnapshotOffer ? 0 : ReadSnapshotBytes(ref reader, min: 0),
                 };
             case MessageKind.SnapshotChunkRequest:
                 return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
@@ -950,8 +961,8 @@ internal static class PeerMessageCodec
         return positions;
     }
 
-    private static long ReadSnapshotBytes(ref WireReader reader) =>
-        reader.ReadSigned() is var count and > 0 and <= FileBytesMax
+    private static long ReadSnapshotBytes(ref WireReader reader, long min = 1) =>
+        reader.ReadSigned() is var count and <= FileBytesMax && count >= min
             ? count
             : throw new InvalidDataException("Invalid size of a snapshot.");
 }

@@ -37,13 +37,8 @@ public sealed class ChangedValueTests
         await ChangeAsync(cluster, 0, balance: wasConfirmedBefore ? 17 : 81);
         if (wasConfirmedBefore)
         {
-            // The node keeps running, and the template's last entry stays the same. These bytes are the row, with its length and rowid.
             (await CopyAsync(cluster, "first")).Should().BeOfType<WriteResult.Done>();
-            var path = cluster.FolderOf(0).DatabasePath("b");
-            var (bytes, time) = (File.ReadAllBytes(path), File.GetLastWriteTimeUtc(path));
-            bytes[bytes.AsSpan().IndexOf((byte[])[3, 1, 2, 1, 17]) + 4] = 81;
-            File.WriteAllBytes(path, bytes);
-            File.SetLastWriteTimeUtc(path, time);
+            ChangeWhileRunning(cluster, 0);
         }
 
         var refused = await CopyAsync(cluster, "x");
@@ -52,6 +47,28 @@ public sealed class ChangedValueTests
         await RequireHealedAsync(cluster, "b", 17);
         (await CopyAsync(cluster, "x")).Should().BeOfType<WriteResult.Done>();
         await RequireHealedAsync(cluster, "x", 17);
+    }
+
+    [Scenario]
+    public async Task Its_copy_does_not_outvote_a_good_file_even_if_the_donor_was_confirmed_earlier()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await ChangeAsync(cluster, 0, balance: 17);
+        (await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default)).Should().BeOfType<VerifyAnswer.Done>();
+        await cluster.StopAsync(2);
+        cluster.DeleteDatabase(2, "b");
+        ChangeWhileRunning(cluster, 0);
+
+        using (cluster.Network.Drop(letter => letter is { To: 1, Message: SnapshotRequest }))
+        {
+            await cluster.StartAsync(2);
+            await cluster.UntilAsync(() => cluster.Messages.Any(m => m.Contains("the copy is installed")), "node 2 has a copy");
+        }
+
+        await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+        cluster.QuarantineFiles(1).Should().BeEmpty();
+        cluster.Messages.Should().Contain(message => message.Contains("found no majority"));
     }
 
     [Scenario]
@@ -180,6 +197,18 @@ public sealed class ChangedValueTests
         await cluster.StartAsync(node);
         await cluster.ElectAsync(0);
         await cluster.SettleAsync();
+    }
+
+    /// <summary>The database's last entry stays the same. Its row must be in the main file, as it is after a restart.</summary>
+    private static void ChangeWhileRunning(ScenarioCluster cluster, int node)
+    {
+        var path = cluster.FolderOf(node).DatabasePath("b");
+        var (bytes, time) = (File.ReadAllBytes(path), File.GetLastWriteTimeUtc(path));
+
+        // These bytes are the row, with its length and rowid.
+        bytes[bytes.AsSpan().IndexOf((byte[])[3, 1, 2, 1, 17]) + 4] = 81;
+        File.WriteAllBytes(path, bytes);
+        File.SetLastWriteTimeUtc(path, time);
     }
 
     private static Task<WriteResult> CopyAsync(ScenarioCluster cluster, string name) =>

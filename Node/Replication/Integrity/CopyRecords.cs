@@ -100,7 +100,7 @@ internal sealed class CopyRecords
     /// <summary>Records a copy. That is on disk when this returns.</summary>
     /// <param name="name">Its file.</param>
     /// <param name="index">The last entry that it includes.</param>
-    /// <param name="origin">Its origin; 0 for a copy of a confirmed file.</param>
+    /// <param name="origin">Its origin; 0 if it counts as an independent replica at once.</param>
     /// <param name="isComplete">False if the file must be deleted after a crash.</param>
     public void Add(string name, LogIndex index, ulong origin, bool isComplete)
     {

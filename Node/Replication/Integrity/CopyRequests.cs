@@ -186,7 +186,7 @@ internal sealed class CopyRequests(
                 _abstentions.Remove(snapshot.Database);
 
                 // If the copy of an unconfirmed file turns out to be bad, its donor would send the same again at once.
-                turns.Avoid(snapshot.Database, snapshot.Origin == 0 ? [] : [snapshot.From]);
+                turns.Avoid(snapshot.Database, snapshot.IsConfirmed ? [] : [snapshot.From]);
             }
             else if (snapshot.IsOfCluster || !deferral.LacksEntries)
             {

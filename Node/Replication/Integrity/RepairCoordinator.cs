@@ -496,7 +496,7 @@ internal sealed partial class RepairCoordinator(
         }
 
         // An outdated cluster's file serves until the moment when the snapshot replaces it.
-        health.Update(name, file => (snapshot.IsOfCluster ? file.FoundOutdated("", Now) : file).Installed(snapshot.Origin == 0));
+        health.Update(name, file => (snapshot.IsOfCluster ? file.FoundOutdated("", Now) : file).Installed(snapshot.IsConfirmed));
         if (wasBad)
         {
             LogRepaired(snapshot.IsOfCluster ? "for each database that arrives" : $"for the database \"{name}\" again");

@@ -15,6 +15,7 @@ internal sealed partial class VerdictHandler(
     ReplicaVerifier verifier,
     DivergenceResolver resolver,
     RepairCoordinator repair,
+    Func<int> protocol,
     NodeInstruments instruments,
     TimeProvider time,
     ILogger logger
@@ -22,14 +23,19 @@ internal sealed partial class VerdictHandler(
 {
     private NodeId Self => directory.Self;
 
-    /// <summary>The <see cref="Transport.SnapshotOffer.Origin"/> of a file for another node; null if it must not be copied.</summary>
-    public ulong? OriginOfCopy(string name) =>
-        // Say a program changes node 0's file while all nodes are down, and node 2 then copies it. Two equal files would outvote node 1's
-        // good one. So a copy remembers where it came from, and counts as the same replica, unless a comparison has confirmed the donor's
-        // file (origin 0).
-        !health.IsTrusted(name) ? null
-        : copies.OriginOf(name) is var origin && origin == copies.LogId && verifier.IsConfirmed(name) ? 0
-        : origin;
+    /// <summary>What another node must know about its copy of a file; null if the file must not be copied.</summary>
+    public (ulong Origin, bool IsConfirmed)? DescribeCopy(string name)
+    {
+        if (!health.IsTrusted(name))
+        {
+            return null;
+        }
+
+        // Say a disk changes node 0's file, and node 2 then copies it. Two equal files would outvote node 1's good one. So a copy remembers
+        // where it came from, and counts as the same replica. That applies to a confirmed file too, which may have changed since.
+        var origin = copies.OriginOf(name);
+        return (origin, protocol() >= ProtocolVersion.ConfirmedOffers && origin == copies.LogId && verifier.IsConfirmed(name));
+    }
 
     /// <summary>A verification has ended, or has compared a database alone.</summary>
     /// <param name="result">The result.</param>

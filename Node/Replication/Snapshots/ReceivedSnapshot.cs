@@ -18,6 +18,9 @@ internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term
     /// <inheritdoc cref="SnapshotOffer.Origin"/>
     public ulong Origin { get; init; }
 
+    /// <inheritdoc cref="SnapshotOffer.IsConfirmed"/>
+    public bool IsConfirmed { get; init; }
+
     /// <inheritdoc cref="SnapshotOffer.Positions"/>
     public IReadOnlyDictionary<string, long> Positions { get; init; } = new Dictionary<string, long>();
 

@@ -428,6 +428,7 @@ internal sealed class SnapshotReceiver(
             {
                 From = from,
                 Origin = offer.Origin,
+                IsConfirmed = offer.IsConfirmed || offer.Origin == 0,
                 Positions = offer.Positions,
             };
         }

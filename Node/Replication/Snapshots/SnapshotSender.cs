@@ -206,14 +206,17 @@ internal sealed class SnapshotSender(
             lock (_lock)
             {
                 // Only now, because the file may have been found bad while its lane reached the snapshot's entry.
-                if (_isDisposed || source.OriginOf(name) is not { } origin)
+                if (_isDisposed || source.DescribeCopy(name) is not var (origin, isConfirmed))
                 {
                     return null;
                 }
 
                 _current.ForEach(s => s.IsOver |= s.To == to && s.Offer.Database == name && !s.HasBegun);
                 _current.Add(
-                    new(to, offer with { Origin = origin }, content, readPages, entries, runtime) { UsedAtMs = runtime.Time.GetTickMs() }
+                    new(to, offer with { Origin = origin, IsConfirmed = isConfirmed }, content, readPages, entries, runtime)
+                    {
+                        UsedAtMs = runtime.Time.GetTickMs(),
+                    }
                 );
                 content = null;
                 instruments?.SnapshotMade(runtime.Time.GetElapsedTime(started));

@@ -40,7 +40,7 @@ public sealed class SnapshotSenderTests : IDisposable
                 _databases,
                 _log,
                 (name, _) => Task.FromResult<PinnedDatabases?>(_databases.PinNow([name])),
-                _ => _origin,
+                _ => _origin is { } origin ? (origin, false) : null,
                 (_, reason) => _problems.Enqueue(reason),
                 (_, index) => index,
                 () => new(7)

@@ -272,6 +272,7 @@ public sealed class PeerMessageCodecTests
             15 => new SnapshotOffer((ulong)random.Long(), random.Text(), Index(), term, Term(), 1 + random.Next(1000))
             {
                 Origin = (ulong)random.Long(),
+                IsConfirmed = Bool(),
                 EntryBytes = random.Next(2) * random.Next(1000),
                 Positions = new Dictionary<string, long> { [random.Text()] = Index().Value },
             },
