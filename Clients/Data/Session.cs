@@ -64,17 +64,17 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         ExecuteAsync(new BoundStatement[] { new("COMMIT", []) }, timeout, cancellation);
 
     /// <summary>Rolls back the transaction, if there is one.</summary>
-    public async Task RollbackAsync(CancellationToken cancellation)
+    /// <returns>Null, or an error for a caller that relies on what the transaction has read.</returns>
+    public async Task<DistDbException?> RollbackAsync(CancellationToken cancellation)
     {
-        if (!Sql.IsAutocommit)
-        {
-            await _transaction!.RollbackAsync(cancellation).ConfigureAwait(false);
-        }
-
+        var timeout = DistDbConnection.ToTimeout(connection.DefaultTimeout);
+        var lost = Sql.IsAutocommit ? null : await _transaction!.RollbackAsync(timeout, cancellation).ConfigureAwait(false);
         if (Sql.State != SessionState.Autocommit)
         {
             Sql.Ended();
         }
+
+        return lost;
     }
 
     /// <summary>Executes the first of some statements. In a transaction, also those after it that can share its request.</summary>
@@ -110,9 +110,9 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
                 await SendCommitAsync(timeout, cancellation).ConfigureAwait(false);
                 break;
             case SessionStep.RollBack:
-                await RollbackAsync(cancellation).ConfigureAwait(false);
+                var lost = await RollbackAsync(cancellation).ConfigureAwait(false);
                 connection.Transaction?.OnRolledBack();
-                break;
+                return lost is null ? [StatementResult.Nothing] : throw lost;
             case var failure:
                 throw ErrorOf(failure);
         }

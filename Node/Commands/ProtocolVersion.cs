@@ -44,6 +44,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: the offer of a snapshot says whether a comparison has confirmed its file, in addition to the file's origin.</summary>
     public const int ConfirmedOffers = Release06;
+
+    /// <summary>Gate: transactions commit in groups, and nodes that leave one out of an overruled entry leave its successors out.</summary>
+    public const int CommitGroups = Release06;
 }
 
 /// <summary>

@@ -89,6 +89,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             statements,
             replica.LeaderCalls,
             replica.DelegatedLocks,
+            replica.CommitGroups,
             runtime
         );
         replica.LeaderCalls.Expired += Transactions.OnExpired;

@@ -254,7 +254,20 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
             var executor = new TransactionExecutor(Databases, Applied, Authority, Damage, Disks, options.Transactions);
-            DelegatedLocks = new(Id, Databases, executor, Scheduler, Raft, Position, Health, Repair, options.Transactions, runtime);
+            CommitGroups = new(options.Transactions, Timeouts, Applied, LeaderCalls, queue, instruments, runtime);
+            DelegatedLocks = new(
+                Id,
+                Databases,
+                executor,
+                Scheduler,
+                Raft,
+                Position,
+                Health,
+                Repair,
+                CommitGroups,
+                options.Transactions,
+                runtime
+            );
             var transactions = new LeaderTransactions(
                 Databases,
                 Position,
@@ -457,6 +470,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     public LeaderConnection LeaderCalls { get; }
 
     public DelegatedLocks DelegatedLocks { get; }
+
+    public CommitGroups CommitGroups { get; }
 
     public AppliedState Applied { get; }
 

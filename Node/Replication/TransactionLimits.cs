@@ -24,6 +24,13 @@ internal sealed record TransactionLimits
     /// </summary>
     public TimeSpan Lifetime { get; init; } = TimeSpan.FromMinutes(10);
 
+    /// <summary>
+    /// For this long after the leader has delegated a write lock, the node passes it from one of its transactions to the next, so that they
+    /// commit together. A slow transaction delays the commits before it for at most twice as long. Zero turns that off. Default 50 ms,
+    /// enough for about sixteen saves of EF Core on a busy machine.
+    /// </summary>
+    public TimeSpan GroupCommit { get; init; } = TimeSpan.FromMilliseconds(50);
+
     /// <summary>How long a node that stops waits for its open transactions. Default 10 s.</summary>
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -82,6 +89,14 @@ internal sealed record TransactionLimits
                 (options, value) => options with { Lifetime = value }
             )
             .Add(
+                "--group-commit",
+                SettingGroup.Replication,
+                "For this long, pass the write lock among this node's transactions, and then commit them together; 0 to disable it.",
+                SettingValues.Duration(TimeSpan.Zero, TimeSpan.FromMilliseconds(200)),
+                options => options.GroupCommit,
+                (options, value) => options with { GroupCommit = value }
+            )
+            .Add(
                 "--drain-timeout",
                 SettingGroup.Replication,
                 "When the node stops, wait this long for its open transactions.",
@@ -92,6 +107,10 @@ internal sealed record TransactionLimits
 
     /// <summary>The memory for what transactions keep between their requests. A node uses the same as for its requests.</summary>
     internal MemoryBudget Memory { get; init; } = new(MemoryBudget.DefaultBytesMax);
+
+    /// <summary>How long others wait for a transaction.</summary>
+    /// <param name="wantedMs">The duration that it has asked for, in milliseconds; 0 for none.</param>
+    internal TimeSpan DurationOf(int wantedMs) => wantedMs > 0 ? TimeSpan.FromMilliseconds(wantedMs) : Timeout;
 
     /// <summary>
     /// Whether a transaction uses what other clients may soon lack. Without this, the transactions of clients that have crashed would fill

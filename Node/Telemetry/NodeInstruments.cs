@@ -53,6 +53,7 @@ internal sealed class NodeInstruments : IDisposable
     private readonly Counter<long> _snapshotReceivedBytes;
     private readonly Counter<long> _conflicts;
     private readonly Counter<long> _delegatedLocks;
+    private readonly Counter<long> _passedLocks;
     private readonly Counter<long> _resumptions;
     private readonly Counter<long> _leasedReads;
     private readonly Counter<long> _verifications;
@@ -139,6 +140,11 @@ internal sealed class NodeInstruments : IDisposable
             "distdb.transaction.delegated_locks",
             "{lock}",
             "Write locks that this leader has delegated to the node of a transaction's client."
+        );
+        _passedLocks = Meter.CreateCounter<long>(
+            "distdb.transaction.passed_locks",
+            "{lock}",
+            "Write locks that this node has passed from one of its transactions to the next, so that they commit in a group."
         );
         _resumptions = Meter.CreateCounter<long>(
             "distdb.transaction.resumptions",
@@ -260,6 +266,9 @@ internal sealed class NodeInstruments : IDisposable
 
     /// <summary>Records that this leader has delegated a write lock.</summary>
     public void LockDelegated() => _delegatedLocks.Add(1);
+
+    /// <summary>Records that a transaction of this node has joined a group.</summary>
+    public void LockPassedOn() => _passedLocks.Add(1);
 
     /// <summary>Records that this leader has tried to resume a transaction. One whose commit is already in the log may fail here.</summary>
     public void TransactionResumed(bool hasSucceeded) => _resumptions.Add(1, Label("outcome", hasSucceeded ? "resumed" : "ended"));

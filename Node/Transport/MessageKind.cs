@@ -52,4 +52,5 @@ internal enum MessageKind : byte
     ResumeRequest = 46,
     ResumableReply = 47,
     ConfirmedOffer = 48,
+    GroupCommit = 49,
 }

@@ -49,11 +49,17 @@ internal sealed record ForwardedWrite(
     /// </summary>
     public long Predecessor { get; init; }
 
+    /// <summary>For a commit in a group, the later commits of that group, in order. They have no successors themselves.</summary>
+    public IReadOnlyList<ForwardedWrite> Successors { get; init; } = [];
+
     /// <summary>Whether its node still waits for earlier writes.</summary>
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
 
     /// <inheritdoc/>
-    public override bool IsBulky => WriteSize.Of(Command) > BulkyBytes;
+    public override int Protocol => Command.Group is null ? ProtocolVersion.Oldest : ProtocolVersion.CommitGroups;
+
+    /// <inheritdoc/>
+    public override bool IsBulky => WriteSize.Of(Command) + Successors.Sum(next => WriteSize.Of(next.Command)) > BulkyBytes;
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(ForwardedWrite), Term, Command.Id);
@@ -263,7 +269,7 @@ internal sealed record TransactionRequest(
     /// </summary>
     public DelegatedWork? Delegated { get; init; }
 
-    /// <summary>In a first request without a statement, what the transaction has done under earlier leaders; otherwise null.</summary>
+    /// <summary>In a request without a statement, what the transaction has done without this leader; otherwise null.</summary>
     public Resumption? Resumption { get; init; }
 
     /// <summary>
@@ -313,7 +319,7 @@ internal sealed record TransactionStart(string Database, Caller Caller, Transact
 /// <param name="Position">The last entry that has changed the database. It is committed, and no other follows while the lock is
 /// held.</param>
 /// <param name="Context">The transaction's time and seed.</param>
-internal sealed record LockGrant(LogIndex Position, TransactionContext Context);
+internal record LockGrant(LogIndex Position, TransactionContext Context);
 
 /// <summary>What only the leader knows about a transaction, and the next leader needs to resume it (docs/adr/0055).</summary>
 /// <param name="Position">The entry up to which the leader had applied the database at its last statement. A later restore ends it.</param>
@@ -321,9 +327,13 @@ internal sealed record LockGrant(LogIndex Position, TransactionContext Context);
 /// <param name="HasWriteLock">Whether other writers wait for it.</param>
 /// <param name="Master">The master if the client has sent one of the statements to it; otherwise null.</param>
 /// <param name="SpentMs">The time that its statements have taken on leaders, in milliseconds.</param>
-internal sealed record ResumePoint(LogIndex Position, TransactionContext Context, bool HasWriteLock, int? Master, int SpentMs);
+internal sealed record ResumePoint(LogIndex Position, TransactionContext Context, bool HasWriteLock, int? Master, int SpentMs)
+{
+    /// <summary>Whether it has run on top of a group of transactions (docs/adr/0056), so that it must follow their commit.</summary>
+    public bool FollowsGroup { get; init; }
+}
 
-/// <summary>A transaction that has begun under an earlier leader (docs/adr/0055).</summary>
+/// <summary>A transaction that has begun under an earlier leader (docs/adr/0055), or in a group that was closed (docs/adr/0056).</summary>
 /// <param name="Point">The last one that its node has received.</param>
 /// <param name="Work">The statements since the reads from its snapshot, with the results that its client has seen.</param>
 /// <param name="AgeMs">The time since it began on a leader, in milliseconds.</param>

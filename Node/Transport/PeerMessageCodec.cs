@@ -60,9 +60,12 @@ namespace DistDb.Node.Transport;
 /// 44 LockGrant              as 29, then position time-ms seed:8 bytes
 /// 45 QualifiedVote          as 34, then kind:byte
 /// 46 ResumeRequest          as 28, then point work age-ms
-///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none) spent-ms
+///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none) spent-ms follows-group:bool
 /// 47 ResumableReply         as 29, then point is-grant:bool [position of the grant]
 /// 48 ConfirmedOffer         as 38; entry-bytes may be 0
+/// 49 GroupCommit            count count x (is-delegated:bool (as 42 if so, otherwise as 20) place)
+///    place                  lock-holder:16 bytes is-first:bool (position has-heir:bool [heir:16 bytes] | predecessor:16 bytes rules)
+///    rules                  without-foreign-keys may-take-long is-concurrent locks-at-first-write hides-ids hides-rowids (each a bool)
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -81,19 +84,13 @@ internal static class PeerMessageCodec
             case RaftPeerMessage { Message: var raft }:
                 WriteRaft(writer, raft);
                 break;
+            case ForwardedWrite { Command.Group: not null } m:
+                writer.WriteByte((byte)MessageKind.GroupCommit);
+                WriteGroup(writer, [m, .. m.Successors]);
+                break;
             case ForwardedWrite m:
                 writer.WriteByte((byte)(m.Command.Delegated is null ? MessageKind.ForwardedWrite : MessageKind.DelegatedCommit));
-                writer.WriteSigned(m.Term.Value);
-                writer.WriteSigned(m.OldestPending);
-                writer.WriteSigned(m.RemainingMs);
-                writer.WriteSigned(m.ResultBytesMax);
-                LogCommandCodec.WriteCommand(writer, m.Command);
-                writer.WriteOptionalText(m.Command.TokenId);
-                writer.WriteSigned(m.Command.AsOf ?? -1);
-                WriteWork(writer, m.Command.Delegated);
-                WriteTrace(writer, m.Trace);
-                writer.WriteBool(m.IsDetached);
-                writer.WriteSigned(m.Predecessor);
+                WriteForwarded(writer, m);
                 break;
             case WriteRefused m:
                 writer.WriteByte((byte)MessageKind.WriteRefused);
@@ -267,6 +264,107 @@ internal static class PeerMessageCodec
                 or MessageKind.ConfirmedOffer
                 or MessageKind.SnapshotChunk;
 
+    private static void WriteForwarded(WireWriter writer, ForwardedWrite write)
+    {
+        writer.WriteSigned(write.Term.Value);
+        writer.WriteSigned(write.OldestPending);
+        writer.WriteSigned(write.RemainingMs);
+        writer.WriteSigned(write.ResultBytesMax);
+        LogCommandCodec.WriteCommand(writer, write.Command);
+        writer.WriteOptionalText(write.Command.TokenId);
+        writer.WriteSigned(write.Command.AsOf ?? -1);
+        WriteWork(writer, write.Command.Delegated);
+        WriteTrace(writer, write.Trace);
+        writer.WriteBool(write.IsDetached);
+        writer.WriteSigned(write.Predecessor);
+    }
+
+    private static ForwardedWrite ReadForwarded(ref WireReader reader, bool isDelegated) =>
+        new(
+            new(reader.ReadSigned()),
+            reader.ReadSigned(),
+            reader.ReadInt32(),
+            reader.ReadSigned(),
+            LogCommandCodec.ReadCommand(ref reader) with
+            {
+                TokenId = reader.ReadOptionalText(),
+                AsOf = ReadOptionalIndex(ref reader),
+                Delegated = isDelegated ? ReadWork(ref reader) : null,
+            },
+            ReadTrace(ref reader)
+        )
+        {
+            IsDetached = reader.ReadBool(),
+            Predecessor = reader.ReadSigned(),
+        };
+
+    private static void WriteGroup(WireWriter writer, ForwardedWrite[] commits)
+    {
+        writer.WriteUnsigned((ulong)commits.Length);
+        foreach (var commit in commits)
+        {
+            writer.WriteBool(commit.Command.Delegated is not null);
+            WriteForwarded(writer, commit);
+            writer.WriteRaw(commit.Command.Group!.LockHolder.ToByteArray());
+            writer.WriteBool(commit.Command.Group is GroupPlace.First);
+            switch (commit.Command.Group)
+            {
+                case GroupPlace.First(_, var position, var heir):
+                    writer.WriteSigned(position);
+                    writer.WriteBool(heir is not null);
+                    writer.WriteRaw(heir?.ToByteArray() ?? []);
+                    break;
+                case GroupPlace.Successor(_, var predecessor, var rules):
+                    writer.WriteRaw(predecessor.ToByteArray());
+                    writer.WriteBool(rules.WithoutForeignKeys);
+                    WriteRules(writer, rules);
+                    break;
+            }
+        }
+    }
+
+    private static ForwardedWrite ReadGroup(ref WireReader reader)
+    {
+        var commits = new ForwardedWrite[reader.ReadCount()];
+        for (var i = 0; i < commits.Length; i++)
+        {
+            var commit = ReadForwarded(ref reader, isDelegated: reader.ReadBool());
+            var holder = new Guid(reader.ReadRaw(16));
+            GroupPlace place = reader.ReadBool()
+                ? new GroupPlace.First(holder, reader.ReadSigned(), reader.ReadBool() ? new(reader.ReadRaw(16)) : null)
+                : new GroupPlace.Successor(holder, new(reader.ReadRaw(16)), ReadRules(ref reader, withoutForeignKeys: reader.ReadBool()));
+            commits[i] = commit with { Command = commit.Command with { Group = place } };
+        }
+
+        return commits is [var first, .. var successors] && Array.TrueForAll(commits, commit => commit.Command.Interactive is not null)
+            ? first with
+            {
+                Successors = successors,
+            }
+            : throw new InvalidDataException("A group must consist of commits.");
+    }
+
+    /// <summary>Writes all rules but the one about foreign keys, which has an earlier place in the start of a transaction.</summary>
+    private static void WriteRules(WireWriter writer, TransactionRules rules)
+    {
+        writer.WriteBool(rules.MayTakeLong);
+        writer.WriteBool(rules.IsConcurrent);
+        writer.WriteBool(rules.LocksAtFirstWrite);
+        writer.WriteBool(rules.HidesIds);
+        writer.WriteBool(rules.HidesRowids);
+    }
+
+    private static TransactionRules ReadRules(ref WireReader reader, bool withoutForeignKeys) =>
+        new()
+        {
+            WithoutForeignKeys = withoutForeignKeys,
+            MayTakeLong = reader.ReadBool(),
+            IsConcurrent = reader.ReadBool(),
+            LocksAtFirstWrite = reader.ReadBool(),
+            HidesIds = reader.ReadBool(),
+            HidesRowids = reader.ReadBool(),
+        };
+
     private static void WriteTransaction(WireWriter writer, TransactionRequest message)
     {
         var kind =
@@ -296,11 +394,7 @@ internal static class PeerMessageCodec
             writer.WriteBool(start.Rules.WithoutForeignKeys);
             writer.WriteSigned(start.BasisIndex ?? -1);
             writer.WriteSigned(start.AsOf ?? -1);
-            writer.WriteBool(start.Rules.MayTakeLong);
-            writer.WriteBool(start.Rules.IsConcurrent);
-            writer.WriteBool(start.Rules.LocksAtFirstWrite);
-            writer.WriteBool(start.Rules.HidesIds);
-            writer.WriteBool(start.Rules.HidesRowids);
+            WriteRules(writer, start.Rules);
             writer.WriteSigned(start.DurationMs);
             writer.WriteSigned(start.ReadsMs);
             WriteSeenResults(writer, start.Reads);
@@ -328,6 +422,7 @@ internal static class PeerMessageCodec
         writer.WriteBool(point.HasWriteLock);
         writer.WriteSigned(point.Master ?? -1);
         writer.WriteSigned(point.SpentMs);
+        writer.WriteBool(point.FollowsGroup);
     }
 
     private static ResumePoint ReadPoint(ref WireReader reader, Guid transaction) =>
@@ -337,7 +432,10 @@ internal static class PeerMessageCodec
             reader.ReadBool(),
             ReadMaster(ref reader),
             reader.ReadInt32()
-        );
+        )
+        {
+            FollowsGroup = reader.ReadBool(),
+        };
 
     private static int? ReadMaster(ref WireReader reader) => reader.ReadSigned() is >= 0 and <= int.MaxValue and var id ? (int)id : null;
 
@@ -388,16 +486,7 @@ internal static class PeerMessageCodec
     {
         var (database, caller, withoutForeignKeys) = (reader.ReadText(), ReadCaller(ref reader), reader.ReadBool());
         var (basisIndex, asOf) = (ReadOptionalIndex(ref reader), ReadOptionalIndex(ref reader));
-        var rules = new TransactionRules
-        {
-            WithoutForeignKeys = withoutForeignKeys,
-            MayTakeLong = reader.ReadBool(),
-            IsConcurrent = reader.ReadBool(),
-            LocksAtFirstWrite = reader.ReadBool(),
-            HidesIds = reader.ReadBool(),
-            HidesRowids = reader.ReadBool(),
-        };
-        return new(database, caller, rules, basisIndex)
+        return new(database, caller, ReadRules(ref reader, withoutForeignKeys), basisIndex)
         {
             AsOf = asOf,
             DurationMs = reader.ReadInt32(),
@@ -632,23 +721,9 @@ internal static class PeerMessageCodec
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
             case MessageKind.ForwardedWrite or MessageKind.DelegatedCommit:
-                return new ForwardedWrite(
-                    new(reader.ReadSigned()),
-                    reader.ReadSigned(),
-                    reader.ReadInt32(),
-                    reader.ReadSigned(),
-                    LogCommandCodec.ReadCommand(ref reader) with
-                    {
-                        TokenId = reader.ReadOptionalText(),
-                        AsOf = ReadOptionalIndex(ref reader),
-                        Delegated = kind == MessageKind.DelegatedCommit ? ReadWork(ref reader) : null,
-                    },
-                    ReadTrace(ref reader)
-                )
-                {
-                    IsDetached = reader.ReadBool(),
-                    Predecessor = reader.ReadSigned(),
-                };
+                return ReadForwarded(ref reader, isDelegated: kind == MessageKind.DelegatedCommit);
+            case MessageKind.GroupCommit:
+                return ReadGroup(ref reader);
             case MessageKind.WriteRefused:
                 return new WriteRefused(ReadId(ref reader), new(reader.ReadSigned()), ReadFailure(ref reader));
             case MessageKind.WriteDuplicate:

@@ -161,6 +161,59 @@ public sealed class ChangedValueTests
         payouts.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows.Should().BeEmpty();
     }
 
+    [Scenario]
+    public async Task The_later_members_of_its_group_are_left_out_too()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await DoAsync(cluster, 0, "b", "CREATE TABLE payout(amount)");
+        await ChangeAsync(cluster, 0);
+
+        // The leader forms groups only while its transactions wait for each other, so the first one only reads.
+        var results = await Task.WhenAll(
+            TransactAsync("SELECT n FROM t"),
+            TransactAsync("UPDATE t SET n = n - 50 WHERE n >= 50"),
+            TransactAsync("SELECT n FROM t WHERE n = 31", "INSERT INTO payout VALUES (50)")
+        );
+
+        results[1..].Cast<WriteResult.Done>().Select(done => done.Index).Distinct().Should().ContainSingle();
+        await RequireHealedAsync(cluster, "b", 17);
+        var payouts = await cluster[2].QueryAsync("b", ScenarioCluster.Sql("SELECT amount FROM payout"), true, default, default);
+        payouts.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows.Should().BeEmpty();
+
+        async Task<WriteResult> TransactAsync(params string[] statements)
+        {
+            using var transaction = cluster[0].Transactions.Open(_immediate, out _)!;
+            (await transaction.BeginAsync(_limit, default)).Should().BeNull();
+            foreach (var sql in statements)
+            {
+                (await RunAsync(transaction, sql)).Failure.Should().BeNull();
+            }
+
+            return await transaction.CommitAsync(ScenarioCluster.Options.RequestTimeout, default);
+        }
+    }
+
+    [Scenario]
+    public async Task A_follower_answers_all_members_that_are_left_out()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await ChangeAsync(cluster, 0);
+
+        // The results are equal on both nodes. Only the hash of the changed row shows the difference.
+        var results = await Task.WhenAll(TransactAsync("UPDATE t SET n = n + 1"), TransactAsync("UPDATE t SET n = 5"));
+
+        results.Select(result => (result as WriteResult.NotDone)?.Failure.Code).Should().AllBeEquivalentTo(FailureCode.TransactionLost);
+        await RequireHealedAsync(cluster, "b", 17);
+
+        async Task<WriteResult> TransactAsync(string sql)
+        {
+            using var transaction = cluster[1].Transactions.Open(_immediate, out _)!;
+            (await transaction.BeginAsync(_limit, default)).Should().BeNull();
+            (await RunAsync(transaction, sql)).Failure.Should().BeNull();
+            return await transaction.CommitAsync(ScenarioCluster.Options.RequestTimeout, default);
+        }
+    }
+
     [ScenarioTheory]
     [InlineData("SELECT random(), n FROM t")]
     [InlineData("SELECT strftime('%f'), n FROM t")]

@@ -6,7 +6,7 @@ namespace DistDb.Data;
 
 /// <summary>
 /// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. It begins with its first command,
-/// whose node manages it. If that node fails or the leader changes, the transaction is lost, and commands throw a transient
+/// whose node manages it. If that node fails, the transaction is lost, and commands throw a transient
 /// <see cref="DistDbException"/>: run the whole transaction again. Statements in a transaction are never retried. A transaction can
 /// last for ten minutes (<c>--transaction-lifetime</c>); if this process ends, other writers wait for it for five seconds.
 /// </summary>
@@ -61,19 +61,23 @@ public sealed class DistDbTransaction : DbTransaction
     /// <inheritdoc cref="RollbackAsync(CancellationToken)"/>
     public override void Rollback() => RollbackAsync(CancellationToken.None).GetAwaiter().GetResult();
 
-    /// <summary>Rolls back the transaction.</summary>
+    /// <summary>Rolls back the transaction. If it has seen rows of commits that are not acknowledged yet, waits for those.</summary>
+    /// <exception cref="DistDbException">One of those commits has failed, or was not confirmed in time. The transaction is rolled back, but
+    /// what it has read may never have been committed.</exception>
     public override async Task RollbackAsync(CancellationToken cancellationToken = default)
     {
-        if (_connection is { } connection)
-        {
-            await connection.Session.RollbackAsync(cancellationToken).ConfigureAwait(false);
-        }
-        else if (!_mayRollBack)
+        if (_connection is null && !_mayRollBack)
         {
             throw Completed();
         }
 
+        var lost = _connection is null ? null : await _connection.Session.RollbackAsync(cancellationToken).ConfigureAwait(false);
         End();
+        if (lost is not null)
+        {
+            _mayRollBack = true;
+            throw lost;
+        }
     }
 
     /// <inheritdoc cref="SaveAsync"/>

@@ -31,6 +31,9 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private (Uri Server, string Id)? _place;
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
+
+    // Whether it has seen rows of other transactions whose commits may still fail (ADR 56).
+    private bool _isTentative;
     private DistDbException? _loss;
     private KeepAlive? _keepAlive;
 
@@ -113,7 +116,31 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     }
 
     /// <summary>Rolls it back, unless it is lost.</summary>
-    public Task RollbackAsync(CancellationToken cancellation) => _loss is null ? SendRollbackAsync(cancellation) : Task.CompletedTask;
+    /// <param name="timeout">How long to wait if it has seen rows of commits that are not acknowledged yet.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>Null, or an error if those rows are lost or may be. It is rolled back in both cases.</returns>
+    public async Task<DistDbException?> RollbackAsync(TimeSpan timeout, CancellationToken cancellation)
+    {
+        if (_loss is not null)
+        {
+            return null;
+        }
+
+        var failure = await SendRollbackAsync(cancellation, _isTentative ? timeout : _rollbackTimeout).ConfigureAwait(false);
+        return failure is null || !_isTentative
+            ? null
+            : new(
+                "The transaction was rolled back. But it shared the write lock with others, and may have seen rows of one whose commit "
+                    + "then failed or was not confirmed. Discard what it has read, and run it again from the beginning.",
+                ErrorCodes.TransactionLost,
+                isTransient: true,
+                DistDbOutcome.NotDone,
+                failure
+            )
+            {
+                Server = _place?.Server,
+            };
+    }
 
     /// <summary>
     /// Forgets its only statements, which were the provider's own reads. The application's first statement must still decide how it begins:
@@ -145,6 +172,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
             session.Record(answer.Counters);
+            _isTentative = answer.IsTentative;
             return answer.Results;
         }
         catch (DistDbException e)
@@ -324,23 +352,26 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         _keepAlive?.Dispose();
     }
 
-    private async Task SendRollbackAsync(CancellationToken cancellation)
+    /// <returns>Null, or why the node has not confirmed it.</returns>
+    private async Task<Exception?> SendRollbackAsync(CancellationToken cancellation, TimeSpan? timeout = null)
     {
         _keepAlive?.Dispose();
         if (_place is not var (server, id))
         {
-            return;
+            return null;
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(_rollbackTimeout);
+        limit.CancelAfter(timeout ?? _rollbackTimeout);
         try
         {
             await route.Cluster.TryAsync(server, new(CallKind.Rollback, []) { Transaction = id }, limit.Token).ConfigureAwait(false);
+            return null;
         }
         catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {
             // If the rollback does not reach the node, the transaction expires there.
+            return e;
         }
     }
 }

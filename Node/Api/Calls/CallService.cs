@@ -290,7 +290,12 @@ internal sealed partial class CallService(
                 }
             )
             : SendAsync(
-                new Answer(ResultsOf(outcome.Results), outcome.Index) { Counters = outcome.Counters, Transaction = begun },
+                new Answer(ResultsOf(outcome.Results), outcome.Index)
+                {
+                    Counters = outcome.Counters,
+                    Transaction = begun,
+                    IsTentative = outcome.IsTentative,
+                },
                 running,
                 output
             );

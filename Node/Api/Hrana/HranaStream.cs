@@ -54,6 +54,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
 
+    // The transaction that has ended between two requests. A client that only rolls back must still learn of lost rows that it saw.
+    private Transaction? _expired;
+
     // Why the client's transaction was lost, if it was.
     private Failure _loss = _ended;
 
@@ -558,9 +561,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 return await CommitAsync(request);
             case SessionStep.RollBack:
                 NoteUnused(_mayDiffer ? _commitKey : null, failure: null, request);
+                var ended = _transaction ?? _expired;
                 DropTransaction();
                 _session.Ended();
-                return Nothing;
+                return ended is not null && await ended.RollBackAsync(backend.Timeout, request.Cancellation) is { } lost
+                    ? (null, lost)
+                    : Nothing;
             case SessionStep.Send when _session.IsAutocommit:
                 var alone = await RunAloneAsync(statement, shape, request);
                 _session.Executed(shape);
@@ -624,9 +630,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Takes note if the transaction has ended between two requests.</summary>
     private void NoticeLoss()
     {
-        if (_transaction?.Loss is { } loss)
+        if (_transaction is { Loss: { } loss } expired)
         {
             Lose(loss, isReported: false);
+            _expired = expired;
         }
     }
 
@@ -640,7 +647,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private void DropTransaction()
     {
         _transaction?.Dispose();
-        _transaction = null;
+        (_transaction, _expired) = (null, null);
     }
 
     /// <summary>Why this node cannot execute a statement of the stream now; or null.</summary>
@@ -724,7 +731,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, failure);
         }
 
-        _transaction = transaction;
+        (_transaction, _expired) = (transaction, null);
         _session.Began(begin);
         return Nothing;
     }

@@ -18,6 +18,9 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
     /// <summary>The results of the statements, if all have succeeded.</summary>
     public IReadOnlyList<StatementResult> Results { get; init; } = [];
 
+    /// <inheritdoc cref="Transaction.IsTentative"/>
+    public bool IsTentative { get; init; }
+
     /// <summary>The log index that the results reflect.</summary>
     public long Index { get; init; }
 
@@ -137,13 +140,15 @@ internal sealed class TransactionService(
                 // A repeated commit must not get here: it has the rowid from before the first one, which may be that of another row.
                 RejectBeginAndEnd(steps);
                 (kept.Counters, transaction.Via) = (steps.Counters ?? kept.Counters, steps.Via);
-                failed = await ExecuteAsync(kept, steps, results, memory, cancellation) ?? await EndAsync(kept, steps, access);
+                failed = await ExecuteAsync(kept, steps, results, memory, cancellation)
+                    ?? await EndAsync(kept, steps, access, cancellation);
             }
 
             return failed is null
                 ? new(StateOf(transaction))
                 {
                     Results = results,
+                    IsTentative = transaction.IsTentative,
                     Index = ((transaction.Stage as Committed)?.Index ?? position.AcknowledgedOf(transaction.Options.Database)).Value,
                     Counters = steps.Counters is null ? null : kept.Counters,
                 }
@@ -249,13 +254,19 @@ internal sealed class TransactionService(
     }
 
     /// <summary>Commits or rolls back, if the steps end so.</summary>
-    /// <returns>Null unless the commit has failed.</returns>
-    private async Task<TransactionOutcome?> EndAsync(KeptTransaction kept, TransactionSteps steps, ClientAccess access)
+    /// <returns>Null unless the commit or rollback has failed.</returns>
+    private async Task<TransactionOutcome?> EndAsync(
+        KeptTransaction kept,
+        TransactionSteps steps,
+        ClientAccess access,
+        CancellationToken cancellation
+    )
     {
         var transaction = kept.Transaction;
-        if (steps.EndsWithRollback)
+        var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
+        if (steps.EndsWithRollback && await transaction.RollBackAsync(limit, cancellation) is { } lost)
         {
-            transaction.Dispose();
+            return new(StateOf(transaction), lost);
         }
 
         if (!steps.EndsWithCommit)
@@ -266,7 +277,6 @@ internal sealed class TransactionService(
         _ = access.BeginChange();
 
         // Wait even if the client disconnects, because a repeated commit must get this result.
-        var limit = timeouts.Of(steps.Timeout, transaction.Options.Token);
         var result = await transaction.CommitAsync(steps.Id, limit, CancellationToken.None);
         if (result is WriteResult.NotDone { Failure: var failure })
         {

@@ -10,9 +10,10 @@ namespace DistDb.Node.Database.Writes;
 /// The only connection that changes a database file. Its lane uses it on one thread at a time. For each log entry it calls
 /// <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and finally <see cref="Commit"/>
 /// or <see cref="Rollback"/>.
-/// <para>The effects of one interactive transaction may be present between entries, or on top of a proposed one. They are rolled back
-/// whenever the writer is needed for something else. The <see cref="WriterStage"/> says what is open. Only <see cref="Move"/> changes it,
-/// and <see cref="CheckStage"/> compares it with the connection whenever a call has run statements or changed the stage.</para>
+/// <para>The effects of one interactive transaction may be present between entries, on top of a proposed entry, or on top of the earlier
+/// transactions of its group. They are rolled back whenever the writer is needed for something else. The <see cref="WriterStage"/> says
+/// what is open. Only <see cref="Move"/> changes it, and <see cref="CheckStage"/> compares it with the connection whenever a call has run
+/// statements or changed the stage.</para>
 /// <para><see cref="StatementExecutor"/> decides what a statement leaves behind in the connection. The writer's parts have no locks of
 /// their own, so only the writer may use them.</para>
 /// </summary>
@@ -52,6 +53,11 @@ internal sealed class DatabaseWriter : IDisposable
     private long _version = Interlocked.Increment(ref _lastVersion);
     private long _committedVersion;
     private long _discardedVersion = Interlocked.Read(ref _lastVersion) - 1;
+
+    // No write in the content has used a later time, in milliseconds since 1970 UTC: now, and before the open entry. A transaction keeps
+    // the time of its begin, so this can be earlier than the time of the last entry.
+    private long _contentTimeMs;
+    private long _committedTimeMs;
 
     private WriterStage _stage;
 
@@ -109,7 +115,7 @@ internal sealed class DatabaseWriter : IDisposable
     public bool TransactionLost => _stage == WriterStage.EntryLost;
 
     /// <summary>Whether an entry is open.</summary>
-    public bool HasEntry => _stage is not (WriterStage.Idle or WriterStage.Transaction or WriterStage.Closed);
+    public bool HasEntry => !IsBetweenEntries && _stage != WriterStage.Closed;
 
     /// <inheritdoc cref="Connection.HasMoved"/>
     internal bool HasMoved => _connection.HasMoved;
@@ -148,13 +154,13 @@ internal sealed class DatabaseWriter : IDisposable
     internal bool MayShareCommit => !_schema.IsChangedByEntry && !_schema.HasVirtualTables;
 
     /// <summary>Whether the effects of an interactive transaction are present.</summary>
-    internal bool HasInteractiveTransaction => _stage is WriterStage.Transaction or WriterStage.TransactionOnEntry;
+    internal bool HasInteractiveTransaction =>
+        _stage is WriterStage.Transaction or WriterStage.TransactionOnGroup or WriterStage.TransactionOnEntry;
+
+    private bool IsBetweenEntries => _stage is WriterStage.Idle or WriterStage.Transaction or WriterStage.TransactionOnGroup;
 
     /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
     private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
-
-    /// <summary>No write in the content has a later time than this, in milliseconds since 1970 UTC.</summary>
-    private long ContentTimeMs => _executed.Count > 0 ? _entry.TimeMs : AppliedTimeMs;
 
     /// <summary>Opens a database file, and creates it if necessary. The file is a normal SQLite database.</summary>
     /// <exception cref="StorageFailedException">The file cannot be opened, or is not a database.</exception>
@@ -187,7 +193,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">Another process has locked the file, or the storage failed.</exception>
     public void Begin(EntryContext entry)
     {
-        Require(_stage is WriterStage.Idle or WriterStage.Transaction);
+        Require(IsBetweenEntries);
         RequireValid(entry, AppliedIndex);
         Suspend();
         LockAgain();
@@ -200,7 +206,7 @@ internal sealed class DatabaseWriter : IDisposable
         }
 
         Move(WriterStage.Entry);
-        (_previousIndex, _entry, _committedVersion) = (AppliedIndex, entry, _version);
+        (_previousIndex, _entry, _committedVersion, _committedTimeMs) = (AppliedIndex, entry, _version, _contentTimeMs);
         _changeLog.HasChanges = false;
         try
         {
@@ -271,7 +277,7 @@ internal sealed class DatabaseWriter : IDisposable
         if (outcome is WriteOutcome.Succeeded { Effect: var effect })
         {
             _executed.Add(new(command, effect));
-            NoteChange();
+            NoteChange(command);
         }
 
         EndWrite();
@@ -357,7 +363,7 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
-        NoteChange();
+        NoteChange(write.Command);
         EndWrite();
         interruption.ThrowIfCancellationRequested();
 
@@ -484,6 +490,7 @@ internal sealed class DatabaseWriter : IDisposable
         _transaction.Rollback();
         _executed.Clear();
         (_discardedVersion, _version) = (_version == _committedVersion ? _discardedVersion : _version, _committedVersion);
+        _contentTimeMs = _committedTimeMs;
         Move(WriterStage.Idle);
         Cluster?.EndEntry(isCommitted: false);
         _changeLog.Ended(isCommitted: false);
@@ -509,7 +516,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public long? Checkpoint()
     {
-        Require(_stage is WriterStage.Idle or WriterStage.Transaction);
+        Require(IsBetweenEntries);
         Suspend();
 
         // SQLite does not allow it within a transaction.
@@ -540,7 +547,7 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public bool Compact()
     {
-        Require(_stage is WriterStage.Idle or WriterStage.Transaction);
+        Require(IsBetweenEntries);
         if (HasInteractiveTransaction || !_connection.InTransaction)
         {
             // An interactive transaction would have to be executed again.
@@ -568,8 +575,12 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
         RunSteps(rights, () =>
-            Resume(transaction, rights, limit) ?? _steps.Step(transaction, statement, rights, HasEntry ? _onEntryMax : limit, HasEntry)
-        );
+        {
+            var outcome = Resume(transaction, rights, limit)
+                ?? _steps.Step(transaction, statement, rights, HasEntry ? _onEntryMax : limit, HasEntry);
+            transaction.MustCommitAlone = _connection.HasForeignKeyViolation || _schema.HasWrittenVirtualTables;
+            return outcome;
+        });
 
     /// <summary>On the leader, executes the <see cref="TransactionJournal.Unchecked"/> statements of a transaction.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -592,17 +603,9 @@ internal sealed class DatabaseWriter : IDisposable
             return;
         }
 
+        var isOnGroup = _stage == WriterStage.TransactionOnGroup;
         Move(HasEntry ? WriterStage.Entry : WriterStage.Idle);
-        try
-        {
-            _savepoint.Rollback();
-        }
-        finally
-        {
-            _statements.EndTransaction();
-        }
-
-        _schema.EndInteractive();
+        UndoTransaction(withPredecessors: isOnGroup);
         LockAgain();
         CheckStage();
     }
@@ -661,6 +664,7 @@ internal sealed class DatabaseWriter : IDisposable
 
         _transaction.Begin();
         _state.Read();
+        _contentTimeMs = AppliedTimeMs;
         Cluster?.Read();
     }
 
@@ -703,6 +707,12 @@ internal sealed class DatabaseWriter : IDisposable
             return null;
         }
 
+        if (transaction.Predecessor is not null)
+        {
+            return KeepPredecessors(transaction, rights, limit)
+                ?? (MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : null);
+        }
+
         // This comes first, because it may roll back the entry.
         Suspend();
         if (_stage == WriterStage.EntryUndone)
@@ -723,14 +733,75 @@ internal sealed class DatabaseWriter : IDisposable
         };
     }
 
+    /// <summary>
+    /// Leaves exactly the effects of the transactions that precede a member of a group. Usually the last one is present. Otherwise they are
+    /// executed again, because the writer was needed for something else.
+    /// </summary>
+    /// <returns>Null, or the outcome of the member's request if that is not possible.</returns>
+    private StepOutcome? KeepPredecessors(TransactionJournal member, WriteRights rights, TimeSpan limit)
+    {
+        Require(IsBetweenEntries);
+        var predecessor = member.Predecessor!;
+        if (_present?.Predecessor == predecessor)
+        {
+            // The previous member has ended without a commit.
+            UndoTransaction(withPredecessors: false);
+            if (_connection.InTransaction)
+            {
+                return null;
+            }
+        }
+
+        if (Resume(predecessor, rights, limit) is { } failed)
+        {
+            return failed;
+        }
+
+        // The leader will refuse a commit with a used key. If this member has seen none of its rows, it can still succeed without them.
+        if ((predecessor.CommitKey is { } key && _writes.IsUsed(key)) || _statements.CompleteTransaction() is not null)
+        {
+            return new(null, TransactionJournal.PredecessorLost, IsOver: true);
+        }
+
+        Move(WriterStage.TransactionOnGroup, member);
+        _statements.EndTransaction();
+        _savepoint.Keep();
+        return null;
+    }
+
+    /// <summary>Rolls back the savepoint of the interactive transaction. SQLite's whole transaction may end with it.</summary>
+    private void UndoTransaction(bool withPredecessors)
+    {
+        try
+        {
+            if (withPredecessors)
+            {
+                _transaction.Rollback();
+            }
+
+            _savepoint.Rollback();
+        }
+        finally
+        {
+            _statements.EndTransaction();
+        }
+
+        _schema.EndInteractive();
+    }
+
     /// <summary>Begins the savepoint of a transaction, and executes its earlier statements. Returns why they failed, or null.</summary>
     private Failure? MakePresent(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
         LockAgain();
         _savepoint.Begin(ordinal: 0);
-        Move(HasEntry ? WriterStage.TransactionOnEntry : WriterStage.Transaction, transaction);
+        Move(
+            HasEntry ? WriterStage.TransactionOnEntry
+                : transaction.Predecessor is null ? WriterStage.Transaction
+                : WriterStage.TransactionOnGroup,
+            transaction
+        );
         _statements.BeginTransaction(transaction.Rules.WithoutForeignKeys);
-        return _steps.Resume(transaction, _version, ContentTimeMs, rights, limit);
+        return _steps.Resume(transaction, _version, _contentTimeMs, rights, limit);
     }
 
     /// <summary>Takes the file's write lock again if SQLite has released it, which happens when it rolls back by itself.</summary>
@@ -795,7 +866,12 @@ internal sealed class DatabaseWriter : IDisposable
         (_version, _discardedVersion) = (version, discardedVersion);
     }
 
-    private void NoteChange() => _version = Interlocked.Increment(ref _lastVersion);
+    /// <param name="write">The write that has changed the content, or null.</param>
+    private void NoteChange(WriteCommand? write = null)
+    {
+        _version = Interlocked.Increment(ref _lastVersion);
+        _contentTimeMs = Math.Max(_contentTimeMs, write?.Interactive?.TimeMs ?? _entry.TimeMs);
+    }
 
     private static void RequireValid(EntryContext entry, long previousIndex)
     {
@@ -816,7 +892,9 @@ internal sealed class DatabaseWriter : IDisposable
                     or
                     (WriterStage.TransactionOnEntry, WriterStage.Entry)
                     or
-                    (WriterStage.Transaction or WriterStage.Entry or WriterStage.EntryUndone or WriterStage.EntryLost, WriterStage.Idle)
+                    (WriterStage.Transaction or WriterStage.TransactionOnGroup, WriterStage.TransactionOnGroup or WriterStage.Idle)
+                    or
+                    (WriterStage.Entry or WriterStage.EntryUndone or WriterStage.EntryLost, WriterStage.Idle)
                     or
                     (_, WriterStage.Closed),
             "This change of the stage"

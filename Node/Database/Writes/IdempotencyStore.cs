@@ -82,7 +82,7 @@ internal sealed class IdempotencyStore(
     /// </returns>
     public WriteOutcome? Find(WriteCommand command, EntryContext entry)
     {
-        var (key, number) = RowOf(command);
+        var (key, number) = RowOf(command.IdempotencyKey!);
         _find.Bind(1, key).Bind(2, OldestKept(entry));
         if (!_find.Step())
         {
@@ -90,7 +90,7 @@ internal sealed class IdempotencyStore(
         }
 
         var stored = _find.Blob(0);
-        var last = stored.Length > SHA256.HashSizeInBytes ? BinaryPrimitives.ReadInt64LittleEndian(stored.AsSpan(^sizeof(long)..)) : 0;
+        var last = NumberIn(stored);
         if (number != last)
         {
             _find.Reset();
@@ -124,12 +124,26 @@ internal sealed class IdempotencyStore(
             );
     }
 
+    /// <summary>Whether a new write with a key would be refused. A key that has expired, but is still stored, counts as used.</summary>
+    public bool IsUsed(string key)
+    {
+        var (row, number) = RowOf(key);
+        if (!_find.Bind(1, row).Bind(2, 0).Step())
+        {
+            return false;
+        }
+
+        var last = NumberIn(_find.Blob(0));
+        _find.Reset();
+        return number <= last;
+    }
+
     /// <summary>Stores a write's result. Deletes the oldest keys beyond the limits, and some expired ones.</summary>
     /// <param name="command">A write that succeeded.</param>
     /// <param name="results">The result of <see cref="ResultCodec.Encode"/>.</param>
     public void Store(WriteCommand command, EntryContext entry, ReadOnlySpan<byte> results)
     {
-        var (key, number) = RowOf(command);
+        var (key, number) = RowOf(command.IdempotencyKey!);
         var fingerprint = Fingerprint(command, number);
         _storedIndex = entry.Index;
         if (number > 0)
@@ -205,10 +219,12 @@ internal sealed class IdempotencyStore(
     /// The key of a write's row, and its number; 0 unless it has a <see cref="NumberedId"/>. The key of a session is its first id, which no
     /// other kind of id can equal.
     /// </summary>
-    private static (string Key, long Number) RowOf(WriteCommand command) =>
-        NumberedId.TryParse(command.IdempotencyKey!, out var id)
-            ? ((id with { Number = 1 }).ToString(), id.Number)
-            : (command.IdempotencyKey!, 0);
+    private static (string Key, long Number) RowOf(string key) =>
+        NumberedId.TryParse(key, out var id) ? ((id with { Number = 1 }).ToString(), id.Number) : (key, 0);
+
+    /// <summary>The number of a session's last write; 0 for a key that has none.</summary>
+    private static long NumberIn(byte[] fingerprint) =>
+        fingerprint.Length > SHA256.HashSizeInBytes ? BinaryPrimitives.ReadInt64LittleEndian(fingerprint.AsSpan(^sizeof(long)..)) : 0;
 
     /// <summary>Not <see cref="FailureCode.IdReused"/>, which proves a commit: this number may never have been executed.</summary>
     private static WriteOutcome.Failed Superseded(WriteCommand command, long last) =>

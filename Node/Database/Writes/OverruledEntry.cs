@@ -44,6 +44,12 @@ internal sealed class OverruledEntry(WriteBatch batch, bool keepsTransactions = 
         writer.ResetConnection();
         foreach (var i in _remaining)
         {
+            if (MayFollowLostMember(i))
+            {
+                _outcomes[i] = _changed;
+                continue;
+            }
+
             _outcomes[i] = apply(i);
             Error ??= _outcomes[i] is WriteOutcome.Failed { Failure: { Code: not FailureCode.Constraint } error } ? error : null;
             Difference ??= EffectDigest.OfDifference(i, batch.Writes[i].Effect, _outcomes[i]);
@@ -77,6 +83,21 @@ internal sealed class OverruledEntry(WriteBatch batch, bool keepsTransactions = 
             return false;
         }
     }
+
+    /// <summary>
+    /// A member of a group (docs/adr/0056) may have copied a value from the rows of an earlier one. Reads are not in the log, so it has its
+    /// recorded effect even if those rows are left out. The log does not mark groups, but all members come from the same node.
+    /// </summary>
+    private bool MayFollowLostMember(int position) =>
+        !keepsTransactions
+        && batch.Protocol >= ProtocolVersion.CommitGroups
+        && batch.Writes[position].Command is { Interactive: not null, Id.Node: var node }
+        && _outcomes.Any(earlier =>
+            earlier.Key < position
+            && earlier.Value is WriteOutcome.Failed
+            && batch.Writes[earlier.Key].Command is { Interactive: not null } lost
+            && lost.Id.Node == node
+        );
 
     /// <summary>
     /// The client of an interactive transaction has chosen each statement after seeing the results of the earlier ones. If those were

@@ -48,8 +48,34 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
                 + "transaction was rolled back; run it again from the beginning."
         );
 
-    /// <summary>Whether it has begun under an earlier leader, so that others may have written since its unchecked statements.</summary>
-    public bool IsResumed { get; init; }
+    /// <summary>The error for a member of a group (docs/adr/0056) that has seen the rows of a commit which has then failed.</summary>
+    internal static Failure PredecessorLost { get; } =
+        new(
+            FailureCode.TransactionLost,
+            "The transaction shared the write lock with others, and may have seen rows of one whose commit then failed or was not "
+                + "confirmed. It was rolled back; discard what it has read, and run it again from the beginning."
+        );
+
+    /// <summary>
+    /// If it was resumed, so that the content may have changed since its unchecked statements: the error if one of them has another result.
+    /// Otherwise null.
+    /// </summary>
+    public Failure? ResumptionFailure { get; init; }
+
+    /// <summary>Whether it was resumed.</summary>
+    public bool IsResumed => ResumptionFailure is not null;
+
+    /// <summary>On the client's node, the finished transaction of its group on top of which it runs; otherwise null.</summary>
+    public TransactionJournal? Predecessor { get; init; }
+
+    /// <summary>The idempotency key of its commit, once other transactions may run on top of it; otherwise null.</summary>
+    public string? CommitKey { get; set; }
+
+    /// <summary>
+    /// Whether it cannot commit in a group. That is so if it violates a deferred foreign key, because its commit then fails and leaves it
+    /// open. It is also so after a write to a virtual table, which the leader can undo only together with all earlier members.
+    /// </summary>
+    public bool MustCommitAlone { get; set; }
 
     /// <summary>The statements that ran under a delegated lock or an earlier leader, until this one has repeated their results.</summary>
     public Queue<SeenResult> Unchecked { get; set; } = [];

@@ -10,10 +10,18 @@ namespace DistDb.Node.Replication.Transactions;
 /// <summary>
 /// A write lock that the leader has delegated to this node, and what the client has seen with it (docs/adr/0053). Thread safe.
 /// </summary>
+/// <param name="point">The one that came with the grant; null if a node of the cluster cannot resume transactions.</param>
 /// <param name="memory">Counts the statements until the leader has them.</param>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
-internal sealed class DelegatedLock(TransactionStart start, LockGrant grant, MemoryReservation memory)
+internal sealed class DelegatedLock(
+    TransactionStart start,
+    LockGrant grant,
+    ResumePoint? point,
+    MemoryReservation memory,
+    TimeProvider time
+)
 {
+    private readonly long _grantedAt = time.GetTimestamp();
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _interruption = new();
     private readonly List<SeenResult> _seen = [];
@@ -43,8 +51,18 @@ internal sealed class DelegatedLock(TransactionStart start, LockGrant grant, Mem
     /// <inheritdoc cref="LockGrant.Position"/>
     public LogIndex Position => grant.Position;
 
+    /// <summary>What the next leader needs to resume the transaction, or null.</summary>
+    public ResumePoint? Point => point;
+
+    /// <summary>The grant if it came from another transaction of this node; null if it came from the leader.</summary>
+    public PassedGrant? Passed => grant as PassedGrant;
+
+    /// <summary>The time since this node has got the lock.</summary>
+    public TimeSpan Age => time.GetElapsedTime(_grantedAt);
+
     /// <summary>Only the lane changes it. It may have one statement more than the client has seen.</summary>
-    public TransactionJournal Content { get; } = TransactionExecutor.NewJournal(start, grant.Context, isOnOrigin: true);
+    public TransactionJournal Content { get; } =
+        TransactionExecutor.NewJournal(start, grant.Context, isOnOrigin: true, predecessor: (grant as PassedGrant)?.Predecessor);
 
     /// <summary>Cancelled once this node may execute no more of its statements.</summary>
     public CancellationToken Interruption => _interruption.Token;
@@ -66,8 +84,8 @@ internal sealed class DelegatedLock(TransactionStart start, LockGrant grant, Mem
 
     /// <summary>Ends a request. False if the write lock has ended meanwhile, so that the client must not get the answer.</summary>
     /// <param name="seen">The answer; null for a description.</param>
-    /// <param name="time">How long the lane has executed it.</param>
-    public bool TryAnswer(SeenResult? seen, TimeSpan time)
+    /// <param name="duration">How long the lane has executed it.</param>
+    public bool TryAnswer(SeenResult? seen, TimeSpan duration)
     {
         lock (_lock)
         {
@@ -76,7 +94,7 @@ internal sealed class DelegatedLock(TransactionStart start, LockGrant grant, Mem
                 _seen.Add(seen);
             }
 
-            (_spent, _master, _hasProgress) = (_spent + time, Content.Master, true);
+            (_spent, _master, _hasProgress) = (_spent + duration, Content.Master, true);
             return Move(Stage.Idle);
         }
     }

@@ -26,6 +26,7 @@ internal sealed class DelegatedLocks(
     ReplicaPosition position,
     HealthMonitor health,
     RepairCoordinator repair,
+    CommitGroups groups,
     TransactionLimits limits,
     NodeRuntime runtime
 )
@@ -61,18 +62,16 @@ internal sealed class DelegatedLocks(
     /// Whether a transaction's first request should ask for the write lock instead of carrying its statement, if it has one.
     /// </summary>
     public bool ShouldRequest(NodeId leader, TransactionStart start, Statement? statement) =>
-        leader != self
-        && (
-            !start.Rules.IsConcurrent
-            || (start.Rules.LocksAtFirstWrite && statement is not null && !new StatementShape(statement.Sql).IsRead)
-        )
+        (!start.Rules.IsConcurrent || (start.Rules.LocksAtFirstWrite && statement is not null && !new StatementShape(statement.Sql).IsRead))
         && (statement is null || IsAboutRows(statement.Sql))
         && databases.RefusalToWrite(start.Database) is null
         && health.IsTrusted(start.Database)
-        && !IsPaused(start.Database);
+        && !IsPaused(start.Database)
+        && (leader != self || groups.IsContended(start.Database));
 
     /// <summary>Accepts a delegated lock. The caller must <see cref="End"/> it.</summary>
-    public DelegatedLock Begin(TransactionStart start, LockGrant grant) => new(start, grant, limits.Memory.Open(start.Caller.Share));
+    public DelegatedLock Begin(TransactionStart start, LockGrant grant, ResumePoint? point) =>
+        new(start, grant, point, limits.Memory.Open(start.Caller.Share), runtime.Time);
 
     /// <summary>Executes a request on this node.</summary>
     /// <returns>The outcome, with its digest unless it is a description. Null if the caller must <see cref="Return"/> the write lock, and
@@ -90,6 +89,7 @@ internal sealed class DelegatedLocks(
         var (database, statement) = (delegated.Start.Database, request.Statement!);
         if (
             !IsAboutRows(statement.Sql)
+            || delegated.Passed is { Group.IsClosed: true }
             || !delegated.TryBegin(request.Describes ? 0 : WriteSize.Of([statement]), limits.BytesMax / 2, SpentFactor * limit)
         )
         {
@@ -119,9 +119,11 @@ internal sealed class DelegatedLocks(
         try
         {
             var (outcome, time) = await call.Completion.Task.WaitAsync(2 * limit, runtime.Time, cancellationToken);
+
+            // In a group, an error may follow from rows that are never committed. A client would not expect that of a constraint.
             if (
                 outcome is not { IsOver: false, Result: var result, Failure: var failure }
-                || (failure is not null && !SeenResult.DependsOnData(failure))
+                || (failure is not null && (delegated.Passed is not null || !SeenResult.DependsOnData(failure)))
             )
             {
                 return null;
@@ -152,7 +154,12 @@ internal sealed class DelegatedLocks(
         // After a return, the savepoint may already be that of the next transaction.
         var wasReturned = delegated.Interruption.IsCancellationRequested;
         delegated.End();
-        if (!wasReturned)
+        if (delegated.Passed is { Group: var group, Context.Transaction: var member })
+        {
+            // The next member still needs the rows of the group. They are undone when its first transaction returns the lock.
+            group.Skip(member);
+        }
+        else if (!wasReturned)
         {
             Abandon(delegated);
         }
@@ -213,7 +220,7 @@ internal sealed class DelegatedLocks(
     /// them changes the file's position. Without this check, the client would see two states in one transaction.
     /// </summary>
     private bool HasGrantedContent(Call call) =>
-        call.Lock is { Interruption.IsCancellationRequested: false, Start.Database: var database }
+        call.Lock is { Interruption.IsCancellationRequested: false, Passed: not { Group.IsClosed: true }, Start.Database: var database }
         && databases.PositionOf(database) == call.Lock.Position.Value
         && raft.Leadership.Term == call.Request.Term
         && health.IsTrusted(database);

@@ -25,6 +25,7 @@ internal sealed class LeaderConnection(
     private readonly Dictionary<Guid, Call> _calls = [];
     private TaskCompletionSource _leaderChanged = runtime.NewCompletion();
     private volatile Leadership? _leadership;
+    private long _callCount;
 
     /// <summary>Raised with the leader's notice that it has ended a transaction, on the thread that has received it.</summary>
     public event Action<TransactionReply>? Expired;
@@ -97,7 +98,7 @@ internal sealed class LeaderConnection(
 
             // A transaction can be resumed before its request to the previous leader was given up.
             _calls.Remove(request.Transaction, out replaced);
-            _calls[request.Transaction] = call;
+            (_calls[request.Transaction], call.Ordinal) = (call, ++_callCount);
         }
 
         replaced?.Completion.SetResult(null);
@@ -113,6 +114,20 @@ internal sealed class LeaderConnection(
     {
         GiveUp(call => call.Request.Transaction == rollback.Transaction);
         send(leader, rollback);
+    }
+
+    /// <summary>Stops waiting for the leader's response to the oldest request of some kind. The caller must answer it instead.</summary>
+    /// <param name="isWanted">Gets a request, and the time until the leader gives up on it. It runs under the lock.</param>
+    /// <returns>Null if there is none.</returns>
+    public (TransactionRequest Request, TaskCompletionSource<TransactionReply?> Answer)? TakeOldest(
+        Func<TransactionRequest, TimeSpan, bool> isWanted
+    )
+    {
+        lock (_lock)
+        {
+            var call = _calls.Values.Where(c => isWanted(c.Request, c.Deadline.Remaining - _grace)).MinBy(c => c.Ordinal);
+            return call is not null && _calls.Remove(call.Request.Transaction) ? (call.Request, call.Completion) : null;
+        }
     }
 
     /// <summary>Sends a request that gets no response, once.</summary>
@@ -216,6 +231,9 @@ internal sealed class LeaderConnection(
         public Deadline Deadline { get; } = deadline;
 
         public long BegunAtMs { get; } = nowMs;
+
+        /// <summary>Orders the calls, several of which may begin in one millisecond.</summary>
+        public long Ordinal { get; set; }
 
         public long SentAtMs { get; set; } = nowMs;
 

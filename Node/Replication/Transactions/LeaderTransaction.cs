@@ -125,7 +125,7 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
                     or
                     (Executing, Waiting or Withheld or Idle or Delegated)
                     or
-                    (Withheld or Delegated, Idle)
+                    (Waiting or Withheld or Delegated, Idle)
                     or
                     (not (Executing or Delegated or Ended), Proposed)
                     or

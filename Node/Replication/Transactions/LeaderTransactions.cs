@@ -189,7 +189,7 @@ internal sealed class LeaderTransactions(
 
             if (_byDatabase.GetValueOrDefault(database) is { } state)
             {
-                waiting = [.. state.Open.Where(t => t.Stage is Waiting)];
+                waiting = [.. state.Open.Where(t => t.Stage is Waiting && (!t.NeedsWriteLock || t == state.LockHolder))];
                 hasEnded = state.Present is { Stage: Ended };
                 state.Present = hasEnded ? null : state.Present;
                 Retire(database, state);
@@ -211,13 +211,30 @@ internal sealed class LeaderTransactions(
         Change(() => _byDatabase.GetValueOrDefault(database)?.Open.FindAll(t => t.Stage is Withheld).ForEach(AnswerIfDecided));
 
     /// <summary>A transaction's commit has arrived. While it waits in the queue, its client is not idle.</summary>
-    public void CommitArrived(Guid id, TimeSpan remaining)
-    {
-        lock (_lock)
+    public void CommitArrived(WriteCommand commit, TimeSpan remaining) =>
+        Change(() =>
         {
-            _all.GetValueOrDefault(id)?.CommitDeadline = runtime.Time.DeadlineAfter(remaining);
-        }
-    }
+            var id = commit.Interactive!.Transaction;
+            var transaction = _all.GetValueOrDefault(id);
+            transaction?.CommitDeadline = runtime.Time.DeadlineAfter(remaining);
+            if (
+                commit.Group is GroupPlace.First { Heir: { } heir }
+                && _all.GetValueOrDefault(heir) is { Stage.Request.RequestsLock: true } open
+            )
+            {
+                // Its client has long had its answer, so the time limit of that request no longer applies.
+                open.RequestDeadline = runtime.Time.DeadlineAfter(remaining + limits.Idle);
+            }
+            else if (commit.Group is GroupPlace.Successor)
+            {
+                // Its own node has answered its request for the lock. A grant would now block the database until the idle limit.
+                _endedByClient.Add(id, EndedByClient);
+                if (transaction is not null)
+                {
+                    End(transaction, null);
+                }
+            }
+        });
 
     /// <summary>A batch has compared the results of a transaction. Statements that waited for it see that batch.</summary>
     /// <param name="commit">The commit from the client's node.</param>
@@ -225,10 +242,11 @@ internal sealed class LeaderTransactions(
     public void CommitExecuted(WriteCommand commit, Failure? failure) =>
         Change(() =>
         {
+            NoteDifference(commit.Database, failure);
             if (_all.TryGetValue(commit.Interactive!.Transaction, out var transaction))
             {
                 (transaction.CommitDeadline, transaction.IdleAt) = (null, runtime.Time.DeadlineAfter(limits.Idle));
-                NoteFailure(transaction, failure);
+                NoteConflict(transaction, failure);
                 if (_conflicts.Leave(transaction))
                 {
                     Signal(transaction, hasWork: true);
@@ -241,6 +259,13 @@ internal sealed class LeaderTransactions(
     /// <returns>Why it cannot be committed, or null.</returns>
     public Failure? Find(WriteCommand commit, out TransactionJournal? content)
     {
+        if (commit.Group is GroupPlace.Successor { Rules: var rules })
+        {
+            // A batch can be executed again, so each execution compares all results afresh.
+            content = new(commit.Interactive!, rules) { Unchecked = new(commit.Delegated?.Statements ?? []), HasWriteLock = true };
+            return null;
+        }
+
         var id = commit.Interactive!.Transaction;
         Change(() =>
         {
@@ -384,14 +409,17 @@ internal sealed class LeaderTransactions(
         }
     }
 
-    private void NoteFailure(LeaderTransaction transaction, Failure? failure)
+    private void NoteDifference(string database, Failure? failure)
     {
         if (TransactionJournal.IsDifference(failure))
         {
             // The client will run the transaction again, on this node. If this file is the wrong one, all nodes would then store its value.
-            (_afterwards ??= []).Add(() => OnDifference(transaction.Start.Database));
+            (_afterwards ??= []).Add(() => OnDifference(database));
         }
+    }
 
+    private void NoteConflict(LeaderTransaction transaction, Failure? failure)
+    {
         if (failure?.Code != FailureCode.Busy)
         {
             return;
@@ -445,7 +473,8 @@ internal sealed class LeaderTransactions(
             Change(() =>
             {
                 transaction.Spent += runtime.Time.GetElapsedTime(started);
-                NoteFailure(transaction, outcome.Failure);
+                NoteDifference(transaction.Start.Database, outcome.Failure);
+                NoteConflict(transaction, outcome.Failure);
                 if (transaction.Stage is not Ended)
                 {
                     AnswerExecuted(transaction, outcome, request.Statement is null ? null : entry);
@@ -537,7 +566,6 @@ internal sealed class LeaderTransactions(
             }
 
             transaction = new(request.Transaction, from, start, limits.Memory.Open(start.Caller.Share)) { Incarnation = incarnation };
-            transaction.Spent += TimeSpan.FromMilliseconds(request.Resumption?.Work.SpentMs ?? 0);
             _all.Add(transaction.Id, transaction);
             (_byDatabase.GetValueOrDefault(start.Database) ?? (_byDatabase[start.Database] = new())).Open.Add(transaction);
         }
@@ -553,6 +581,17 @@ internal sealed class LeaderTransactions(
             }
 
             return;
+        }
+        else if (request.Resumption is not null)
+        {
+            // It has got the lock from its own node instead, and the group was closed before it ended. It keeps its place in the queue.
+            if (transaction.Stage is not (Delegated or Waiting { Request.RequestsLock: true }))
+            {
+                return;
+            }
+
+            transaction.Move(new Idle(null));
+            transaction.Content = null;
         }
         else if (request.Statement is null)
         {
@@ -571,6 +610,7 @@ internal sealed class LeaderTransactions(
         NoteActive(from);
         transaction.Move(new Waiting(request));
         transaction.Number = request.Number;
+        transaction.Spent += TimeSpan.FromMilliseconds(request.Resumption?.Work.SpentMs ?? 0);
         transaction.RequestDeadline = runtime.Time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs));
         if (
             !transaction.TryReserve(
@@ -582,7 +622,7 @@ internal sealed class LeaderTransactions(
             return;
         }
 
-        if (request.Resumption is { Point.HasWriteLock: true })
+        if (!transaction.NeedsWriteLock && request.Resumption is { Point.HasWriteLock: true })
         {
             // The writers that have waited for it would otherwise change what it has seen, if only by taking its rowid.
             transaction.NeedsWriteLock = true;
@@ -653,16 +693,8 @@ internal sealed class LeaderTransactions(
     {
         var context = resumption?.Point.Context ?? new(transaction.Id, NextTimeMs(), runtime.NextRandom());
         transaction.BegunAt = runtime.Time.GetTimestamp() - ((resumption?.AgeMs ?? 0) * runtime.Time.TimestampFrequency / 1000);
-        return transaction.Content = TransactionExecutor.NewJournal(
-            transaction.Start,
-            context,
-            transaction.Origin == Self,
-            resumption?.Work
-        );
+        return transaction.Content = TransactionExecutor.NewJournal(transaction.Start, context, transaction.Origin == Self, resumption);
     }
-
-    private TimeSpan DurationOf(TransactionStart start) =>
-        start.DurationMs > 0 ? TimeSpan.FromMilliseconds(start.DurationMs) : limits.Timeout;
 
     private void Answer(LeaderTransaction transaction, StatementResult? result, Failure? failure, bool isOver)
     {
@@ -683,7 +715,7 @@ internal sealed class LeaderTransactions(
             runtime.Time.DeadlineAfter(limits.Idle),
             runtime.Time.DeadlineAfter(ConflictQueues.PauseMax)
         );
-        if (transaction.Stage.Request?.Resumption is not null)
+        if (transaction.Stage.Request is { Resumption: not null, Number: 1 })
         {
             instruments.TransactionResumed(hasSucceeded: !isOver);
         }
@@ -797,8 +829,11 @@ internal sealed class LeaderTransactions(
     }
 
     private Failure? FindTimeout(LeaderTransaction transaction) =>
-        limits.FindTimeout(transaction.IdleAt.HasPassed, transaction.AgeAt(runtime.Time), DurationOf(transaction.Start), () =>
-            IsAwaited(transaction) || limits.IsCrowded(_all.Count, transaction.Memory.Bytes)
+        limits.FindTimeout(
+            transaction.IdleAt.HasPassed,
+            transaction.AgeAt(runtime.Time),
+            limits.DurationOf(transaction.Start.DurationMs),
+            () => IsAwaited(transaction) || limits.IsCrowded(_all.Count, transaction.Memory.Bytes)
         );
 
     /// <summary>Ends a transaction, and notifies its node. That would otherwise keep its part, and show it as open, for minutes.</summary>

@@ -55,7 +55,8 @@ internal abstract record TransactionPlace
 
     /// <summary>
     /// The leader has delegated the write lock to this node, which executes the statements itself (<see cref="DelegatedLocks"/>). That ends
-    /// when the leader has answered the request or commit that returns the write lock.
+    /// when the leader has answered the request or commit that returns the write lock. The lock may also have come from another transaction
+    /// of this node (<see cref="CommitGroup"/>). Then the transaction can only leave this place by being resumed, or by ending.
     /// </summary>
     public sealed record WithDelegatedLock(NodeId Leader, Term Term, int RequestCount, DelegatedLock Lock)
         : OnLeader(Leader, Term, RequestCount);
@@ -67,7 +68,7 @@ internal abstract record TransactionPlace
 
 /// <summary>
 /// An interactive transaction, on the client's node. Only <see cref="Move"/> changes its stage, and until it ends, only
-/// <see cref="Relocate"/> and <see cref="FollowLeader"/> change its place. Not thread safe, except for <see cref="Stage"/>,
+/// <see cref="Relocate"/> and <see cref="Resume"/> change its place. Not thread safe, except for <see cref="Stage"/>,
 /// <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="FollowLeader"/>, <see cref="ReportProgress"/> and
 /// <see cref="FindTimeout"/>.
 /// </summary>
@@ -85,7 +86,8 @@ internal sealed class Transaction(
     NodeAvailability availability,
     StatementStatistics statistics,
     LeaderConnection leaderCalls,
-    DelegatedLocks delegatedLocks
+    DelegatedLocks delegatedLocks,
+    CommitGroups groups
 ) : IDisposable
 {
     /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
@@ -115,6 +117,9 @@ internal sealed class Transaction(
     // Null until a leader has answered, and once the transaction can no longer be resumed. Only its reserved bytes count as memory.
     private TransactionHistory? _history;
     private long _historyBytes;
+
+    // If it has seen uncommitted rows of its group, and the leader has not repeated its results since: see PassedGrant.Settled.
+    private Task<LogIndex?>? _predecessors;
 
     // The database that it belongs to; null until this node has it.
     private DatabaseId? _database;
@@ -148,6 +153,9 @@ internal sealed class Transaction(
 
     /// <summary>Whether the transaction has ended.</summary>
     public bool IsOver => _stage is not (Open or Committing);
+
+    /// <summary>Whether its results may show rows that are never committed, so that even its rollback can fail.</summary>
+    public bool IsTentative => _predecessors is not null && _stage is Open;
 
     /// <summary>Whether its client has sent nothing for <see cref="TransactionLimits.Idle"/>.</summary>
     internal bool IsIdle => _progress is { IsRunning: false, Since: var since } && owner.Time.GetElapsedTime(since) > owner.Limits.Idle;
@@ -271,7 +279,7 @@ internal sealed class Transaction(
     /// <summary>Reports a delegated lock's activity to the leader, which sees no statements but enforces the time limits.</summary>
     internal void ReportProgress()
     {
-        if (_place is WithDelegatedLock(var leader, var term, _, var held) && held.TakeProgress() is { } work)
+        if (_place is WithDelegatedLock(var leader, var term, _, { Passed: null } held) && held.TakeProgress() is { } work)
         {
             leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true, Delegated = work });
         }
@@ -283,25 +291,37 @@ internal sealed class Transaction(
     /// </summary>
     internal void FollowLeader()
     {
-        if (leaderCalls.Current is not var (leader, term) || _place is not OnLeader at || at.Term >= term)
+        if (leaderCalls.Current is var (leader, term) && _place is OnLeader at && at.Term < term)
         {
-            return;
+            Resume(leader, term);
         }
+    }
 
+    /// <summary>Sends the history to a leader that lacks it, because that leader is new or the transaction has run in a group.</summary>
+    private void Resume(NodeId leader, Term term)
+    {
         // The place comes first, because a statement must not be sent between the two.
         var response = owner.Runtime.NewCompletion<Task<TransactionReply?>>();
-        var (left, request) = ((TransactionPlace)at, default(TransactionRequest));
+        var (left, request) = (_place, default(TransactionRequest));
         lock (_lock)
         {
-            if (IsOver || _history is null || _place is not OnLeader current || current.Term >= term)
+            if (
+                IsOver
+                || _history is null
+                || _place is not OnLeader current
+                || !(current.Term < term || (current.Term == term && IsMember(current)))
+            )
             {
                 return;
             }
 
-            (left, request) = (current, _history.CreateRequest(term, owner.Limits.Timeout));
-            _place = new OnLeader(leader, term, RequestCount: 1) { Resumed = response.Task.Unwrap() };
+            var number = current.Term < term ? 1 : current.RequestCount + 1;
+            (left, request) = (current, _history.CreateRequest(term, number, owner.Limits.Timeout));
+            _place = new OnLeader(leader, term, number) { Resumed = response.Task.Unwrap() };
         }
 
+        // It keeps the write lock, so its group must not pass that on.
+        (left as WithDelegatedLock)?.Lock.Passed?.Group.Close();
         Release(left);
         response.SetResult(leaderCalls.SendAsync(leader, request));
         if (IsOver)
@@ -310,6 +330,9 @@ internal sealed class Transaction(
             leaderCalls.Abandon(leader, new(term, id, int.MaxValue, 0, null, null));
         }
     }
+
+    /// <summary>Whether a transaction at this place has got the write lock from another one of this node.</summary>
+    private static bool IsMember(TransactionPlace place) => place is WithDelegatedLock { Lock.Passed: not null };
 
     /// <summary>Its id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, id);
@@ -558,6 +581,19 @@ internal sealed class Transaction(
         }
     }
 
+    /// <summary>
+    /// Rolls the transaction back for its client. If it has run in a group, waits until the rows that it has seen are committed. A repeated
+    /// call has the same result, unless the first one has reached its time limit.
+    /// </summary>
+    /// <param name="limit">Maximum time to wait.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the rollback.</param>
+    /// <returns>Null, or an error if those rows are lost or may be. The transaction is rolled back in both cases.</returns>
+    public async ValueTask<Failure?> RollBackAsync(TimeSpan limit, CancellationToken cancellationToken)
+    {
+        Dispose();
+        return _predecessors is null ? null : (await AwaitPredecessorsAsync(limit, cancellationToken) as WriteResult.NotDone)?.Failure;
+    }
+
     /// <summary>Rolls the transaction back if it is still open.</summary>
     public void Dispose() => TryRollBack(reason: null);
 
@@ -654,36 +690,118 @@ internal sealed class Transaction(
     /// <summary>Sends the commit as a write, to which the leader adds the statements.</summary>
     private async Task<WriteResult> ReplicateAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
-        // A commit that overtook the resumption would not find the transaction.
-        FollowLeader();
-        var deadline = owner.Time.DeadlineAfter(limit);
-        var (place, lost) = await AwaitResumptionAsync(deadline, cancellationToken);
-        if (lost is not null)
-        {
-            return new WriteResult.NotDone(lost);
-        }
-
-        var commit = new WriteCommand
+        var command = new WriteCommand
         {
             Database = options.Database,
             IsTransaction = true,
             Interactive = new(id),
-            Delegated = place is WithDelegatedLock { Lock: var held } ? delegatedLocks.Return(held) : null,
             IdempotencyKey = key,
             Caller = options.Caller,
         };
 
         // The leader compares the results, executes the statements again, and also records their changes.
-        limit += options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero;
-        limit += commit.Delegated?.CheckTime + ReadCheckTime ?? TimeSpan.Zero;
-        var result = await writes.WriteAsync(commit, limit, memory: null, cancellationToken);
+        var commit = new GroupedCommit(command, limit + (options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero));
+        var result = await (
+            TryCommitAsMember(commit, cancellationToken)
+            // Other clients depend on the commit of a group, so this one cannot cancel it.
+            ?? (_place is WithDelegatedLock(_, var term, _, var held) ? groups.TryBegin(held, term, commit) : null)?.CommitAsync(
+                writes,
+                () => PrepareAsync(commit, CancellationToken.None)
+            )
+            ?? CommitAloneAsync(commit, cancellationToken)
+        );
+        var place = _place;
         Relocate(place.WithoutResources(), from: place);
+
         // The advice of these errors is meant for a write that can be sent again.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
         return
             result is WriteResult.NotDone { Failure: { Code: FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum } error }
             ? new WriteResult.NotDone(error with { Detail = $"{error.Detail} {Advice}" })
             : result;
+    }
+
+    /// <summary>Commits a transaction that has got the write lock from another one of this node.</summary>
+    /// <returns>Null if it has not, or if it has been resumed at the leader and must commit there.</returns>
+    private Task<WriteResult>? TryCommitAsMember(GroupedCommit commit, CancellationToken cancellationToken)
+    {
+        if (_place is not WithDelegatedLock { Lock: { Passed.Group: var group } held } place)
+        {
+            return null;
+        }
+
+        if (!held.Content.HasWritten)
+        {
+            if (!Relocate(place.WithoutResources(), from: place, ForgetResults))
+            {
+                return null;
+            }
+
+            // The leader only has its request for the lock.
+            leaderCalls.Abandon(place.Leader, new(place.Term, id, int.MaxValue, 0, null, null));
+            return AwaitPredecessorsAsync(commit.Limit, cancellationToken);
+        }
+
+        lock (_lock)
+        {
+            if (ReferenceEquals(_place, place) && group.TryAdd(held, commit) is { } result)
+            {
+                // A new leader gets it with its group. If it were resumed too, it would take the lock ahead of that group.
+                ForgetResults();
+                return result.WaitAsync(cancellationToken);
+            }
+        }
+
+        Resume(place.Leader, place.Term);
+        return ReferenceEquals(_place, place) ? Task.FromResult<WriteResult>(new WriteResult.NotDone(Lost())) : null;
+    }
+
+    /// <summary>
+    /// The result of a member that has nothing to commit. The leader commits a group only in its order, and on the content of its grant. So
+    /// if the commit before this member has succeeded, the content that it has seen has existed.
+    /// </summary>
+    private async Task<WriteResult> AwaitPredecessorsAsync(TimeSpan limit, CancellationToken cancellationToken)
+    {
+        if (_predecessors is not { } settled)
+        {
+            return new WriteResult.Done(position.AppliedOf(options.Database), []);
+        }
+
+        await ((Task)settled).WaitAsync(limit, owner.Time, cancellationToken).SuppressThrowing();
+        cancellationToken.ThrowIfCancellationRequested();
+        return settled.IsCompleted && await settled is { } index
+            ? new WriteResult.Done(index, [])
+            : new WriteResult.NotDone(TransactionJournal.PredecessorLost);
+    }
+
+    private async Task<WriteResult> CommitAloneAsync(GroupedCommit commit, CancellationToken cancellationToken) =>
+        await PrepareAsync(commit, cancellationToken) switch
+        {
+            (_, { } lost) => new WriteResult.NotDone(lost),
+            var (prepared, _) => await writes.WriteAsync(prepared!.Command, prepared.Limit, memory: null, cancellationToken),
+        };
+
+    /// <summary>Waits until the leader has the transaction, and returns a delegated lock with the commit.</summary>
+    /// <returns>The commit to send, or why the transaction has ended.</returns>
+    private async Task<(GroupedCommit? Commit, Failure? Failure)> PrepareAsync(GroupedCommit commit, CancellationToken cancellationToken)
+    {
+        // A commit that overtook the resumption would not find the transaction.
+        FollowLeader();
+        var (place, lost) = await AwaitResumptionAsync(owner.Time.DeadlineAfter(commit.Limit), cancellationToken);
+        if (lost is not null || place is not WithDelegatedLock { Lock: var held })
+        {
+            return (commit, lost);
+        }
+
+        var work = delegatedLocks.Return(held);
+        return (
+            commit with
+            {
+                Command = commit.Command with { Delegated = work },
+                Limit = commit.Limit + work.CheckTime + ReadCheckTime,
+            },
+            null
+        );
     }
 
     /// <summary>Reserves memory until the transaction ends. False if there is none.</summary>
@@ -706,6 +824,11 @@ internal sealed class Transaction(
     /// <param name="seen">The statement with its result; null if the request had none, or has only described it.</param>
     private void Record(TransactionRequest request, TransactionReply? reply, SeenResult? seen)
     {
+        if (reply is { IsOver: false })
+        {
+            _predecessors = null;
+        }
+
         if (request.Start is { } start && reply?.Point is { } first)
         {
             _history = new(start, first, owner.Time);
@@ -938,8 +1061,14 @@ internal sealed class Transaction(
                 // The delegated lock has reserved the memory. If the place has changed, the transaction has ended, or was resumed without
                 // this statement.
                 var time = owner.Time.GetElapsedTime(begun);
-                _leaderTime += time;
+                (_leaderTime, _predecessors) = (_leaderTime + time, held.Passed?.Settled);
                 return Relocate(place, from: place, seen is null ? null : () => _history?.Add(seen, time)) ? outcome : null;
+            }
+
+            if (IsMember(place))
+            {
+                Resume(place.Leader, place.Term);
+                return ReferenceEquals(_place, place) ? Over(Lost()) : null;
             }
 
             request = request with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds, Delegated = delegatedLocks.Return(held) };
@@ -992,7 +1121,7 @@ internal sealed class Transaction(
         var seen =
             request is { Statement: { } statement, Describes: false } && reply is { Point: not null } ? Digest(statement, reply) : null;
         var next = reply?.Grant is { } grant
-            ? new WithDelegatedLock(place.Leader, place.Term, request.Number, delegatedLocks.Begin(request.Start!, grant))
+            ? new WithDelegatedLock(place.Leader, place.Term, request.Number, delegatedLocks.Begin(request.Start!, grant, reply.Point))
             : new OnLeader(place.Leader, place.Term, request.Number) { Resumed = place.Resumed };
         if (!Relocate(next, from: place, () => Record(request, reply, seen)) && !IsOver)
         {

@@ -37,21 +37,27 @@ internal sealed class TransactionExecutor(
 
     /// <summary>The journal of a transaction of which this node has executed no write yet.</summary>
     /// <param name="isOnOrigin">Whether this is the client's node, which has answered those reads.</param>
-    /// <param name="resumed">Its further statements under an earlier leader, or null.</param>
+    /// <param name="resumed">What it has done before it was resumed, or null.</param>
+    /// <param name="predecessor">See <see cref="TransactionJournal.Predecessor"/>.</param>
     public static TransactionJournal NewJournal(
         TransactionStart start,
         TransactionContext context,
         bool isOnOrigin,
-        DelegatedWork? resumed = null
+        Resumption? resumed = null,
+        TransactionJournal? predecessor = null
     )
     {
         var content = new TransactionJournal(context, start.Rules)
         {
             BasisIndex = start.BasisIndex,
             IsBasisLocal = isOnOrigin,
-            IsResumed = resumed is not null,
-            Unchecked = new(resumed?.Statements ?? []),
-            Master = resumed?.Master,
+            ResumptionFailure =
+                resumed is null ? null
+                : resumed.Point.FollowsGroup ? TransactionJournal.PredecessorLost
+                : TransactionJournal.Overtaken,
+            Unchecked = new(resumed?.Work.Statements ?? []),
+            Master = resumed?.Work.Master,
+            Predecessor = predecessor,
         };
         foreach (var read in start.Reads)
         {

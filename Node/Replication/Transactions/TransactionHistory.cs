@@ -43,10 +43,11 @@ internal sealed class TransactionHistory(TransactionStart start, ResumePoint poi
     }
 
     /// <summary>The request that resumes the transaction.</summary>
-    /// <param name="term">The term of the new leader.</param>
+    /// <param name="term">The term of the leader.</param>
+    /// <param name="number">The number of the request at that leader, from 1.</param>
     /// <param name="limit">How long it may wait there.</param>
-    public TransactionRequest CreateRequest(Term term, TimeSpan limit) =>
-        new(term, Point.Context.Transaction, Number: 1, (int)limit.TotalMilliseconds, start, Statement: null)
+    public TransactionRequest CreateRequest(Term term, int number, TimeSpan limit) =>
+        new(term, Point.Context.Transaction, number, (int)limit.TotalMilliseconds, start, Statement: null)
         {
             Resumption = new(
                 Point,

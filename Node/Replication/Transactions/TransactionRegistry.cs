@@ -25,6 +25,7 @@ internal sealed class TransactionRegistry(
     StatementStatistics statistics,
     LeaderConnection leaderCalls,
     DelegatedLocks delegatedLocks,
+    CommitGroups groups,
     NodeRuntime runtime
 )
 {
@@ -90,7 +91,8 @@ internal sealed class TransactionRegistry(
             availability,
             statistics,
             leaderCalls,
-            delegatedLocks
+            delegatedLocks,
+            groups
         );
         _transactions.TryAdd(opened.Id, opened);
         return opened;

@@ -253,7 +253,11 @@ internal sealed class BatchExecutor(
             while (
                 executedCount < candidates.Count
                 && !IsLost()
-                && (executedCount == 0 || _time.GetElapsedTime(started) < options.Writes.BatchTimeMax)
+                && (
+                    executedCount == 0
+                    || candidates[executedCount].IsSuccessor
+                    || _time.GetElapsedTime(started) < options.Writes.BatchTimeMax
+                )
             )
             {
                 if (!TryExecute(candidates[executedCount], run, urgent))
@@ -281,7 +285,11 @@ internal sealed class BatchExecutor(
             {
                 PutBack(from: executedCount);
             }
-            else if (executedCount == 1 || culprit.Outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout })
+            else if (
+                executedCount == 1
+                || culprit.Write.IsSuccessor
+                || culprit.Outcome is WriteOutcome.Failed { Failure.Code: FailureCode.Timeout }
+            )
             {
                 batch.Unlogged.Add(culprit);
                 candidates.RemoveAt(executedCount - 1);
@@ -325,7 +333,9 @@ internal sealed class BatchExecutor(
         }
 
         var rights = admission.RightsOf(write, run);
-        var isShortened = write.Command.Operation is null && limit > urgent.Remaining + _overrunMax;
+
+        // A member of a group cannot be executed alone later, and is known to be short.
+        var isShortened = write.Command is { Operation: null, Group: null } && limit > urgent.Remaining + _overrunMax;
         limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
         var started = _time.GetTimestamp();
         WriteOutcome outcome;
@@ -371,6 +381,13 @@ internal sealed class BatchExecutor(
     private WriteOutcome ExecuteCommit(ref QueuedWrite write, BatchRun run, WriteRights rights, TimeSpan limit)
     {
         var (commit, entry, deadline) = (write.Command, run.Batch.Transaction, _time.DeadlineAfter(limit));
+        if (commit.Group is { } place && !IsNext(place, run.Batch))
+        {
+            return new WriteOutcome.Failed(
+                run.Batch.Refusal ?? (write.IsSuccessor ? TransactionJournal.PredecessorLost : TransactionJournal.Overtaken)
+            );
+        }
+
         using var rows = options.Transactions.Memory.Open(commit.Caller.Share);
         var failure = transactions.Find(commit, out var content)
             ?? entry?.Writer.Confirm(
@@ -402,7 +419,6 @@ internal sealed class BatchExecutor(
         {
             Statements = content!.LoggedStatements,
             Interactive = content.Context,
-            Delegated = null,
             WithoutForeignKeys = content.Rules.WithoutForeignKeys,
         };
         write = write with { Command = commit, Master = content.Master };
@@ -420,6 +436,15 @@ internal sealed class BatchExecutor(
             )
             : outcome;
     }
+
+    /// <summary>
+    /// Whether a member of a group would be committed on exactly the content that it has seen. Comparing its own results is not enough. The
+    /// members that wrote nothing are not sent here, and trust that the commit before them proves that their content has existed.
+    /// </summary>
+    private bool IsNext(GroupPlace place, ExecutedBatch batch) =>
+        place is GroupPlace.First first
+            ? batch.Succeeded.Count == 0 && databases.PositionOf(batch.Scope.Lane) == first.Position
+            : batch.Succeeded.LastOrDefault().Write?.Command.Interactive?.Transaction == ((GroupPlace.Successor)place).Predecessor;
 
     /// <summary>Proposes the writes of a batch that have succeeded.</summary>
     private void Propose(Worker worker, ExecutedBatch batch, EntryContext context)

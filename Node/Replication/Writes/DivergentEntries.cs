@@ -142,16 +142,11 @@ internal sealed class DivergentEntries(
     private List<(WriteId Id, WriteOutcome Outcome)> Apply(EntryContext context, OverruledEntry entry, WriteBatch batch)
     {
         var writes = batch.Writes;
-        var isAwaited = new bool[writes.Count];
+        var isAwaited = writes.Select(write => pending.IsAwaited(write.Command.Id)).ToArray();
         while (true)
         {
             var transaction = databases.Begin(batch.Scope.Lane, context)!;
-            WriteOutcome ApplyWrite(int i)
-            {
-                isAwaited[i] = pending.IsAwaited(writes[i].Command.Id);
-                return transaction.Apply(writes[i], i, isAwaited[i] && pending.NeedsRows(writes[i].Command.Id));
-            }
-
+            WriteOutcome ApplyWrite(int i) => transaction.Apply(writes[i], i, isAwaited[i] && pending.NeedsRows(writes[i].Command.Id));
             if (entry.TryCommit(transaction.Writer, ApplyWrite, () => entries.Commit(transaction)))
             {
                 return

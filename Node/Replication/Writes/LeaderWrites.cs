@@ -25,17 +25,16 @@ internal sealed class LeaderWrites(
     /// <summary>At the leader, the number and approximate bytes of writes that wait to be executed; zero at other nodes.</summary>
     public (int Writes, long Bytes) QueueSize => queue.Size;
 
-    /// <summary>Queues a write if this node is the leader and has not received it before.</summary>
+    /// <summary>Queues a write, or a group of commits, if this node is the leader and has not received it before.</summary>
     public void Enqueue(ForwardedWrite write)
     {
-        if (write.Command.Interactive is { } commit)
+        if (write.Command.Group is not null)
         {
-            transactions.CommitArrived(commit.Transaction, TimeSpan.FromMilliseconds(write.RemainingMs));
+            var refusals = queue.EnqueueGroup([Receive(write), .. write.Successors.Select(Receive)]);
+            scheduler.TransactionChanged(write.Command.Lane, hasWork: false);
+            refusals.ForEach(refusal => send(new(refusal.Id.Node), refusal));
         }
-
-        // While it waits, its database may be dropped, and the name given to another tenant.
-        write = write.Command.AsOf is null ? write with { Command = write.Command with { AsOf = log.LastIndex.Value } } : write;
-        if (scheduler.Enqueue(write) is { } refusal)
+        else if (scheduler.Enqueue(Receive(write)) is { } refusal)
         {
             send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, write.Term, refusal));
         }
@@ -94,5 +93,17 @@ internal sealed class LeaderWrites(
         }
 
         transactions.Sweep(mayAuthorize);
+    }
+
+    /// <summary>Notes the arrival of a write, and returns the form in which it is queued.</summary>
+    private ForwardedWrite Receive(ForwardedWrite write)
+    {
+        if (write.Command.Interactive is not null)
+        {
+            transactions.CommitArrived(write.Command, TimeSpan.FromMilliseconds(write.RemainingMs));
+        }
+
+        // While it waits, its database may be dropped, and the name given to another tenant.
+        return write.Command.AsOf is null ? write with { Command = write.Command with { AsOf = log.LastIndex.Value } } : write;
     }
 }

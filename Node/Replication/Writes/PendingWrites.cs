@@ -115,46 +115,68 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         CancellationToken abandoned = default
     )
     {
-        if (RefusalOf(write) is { } refusal)
-        {
-            return Task.FromResult<WriteResult>(new WriteResult.NotDone(refusal));
-        }
-
-        Pending pending;
+        var result = RefusalOf(write) is { } refusal ? Refuse(refusal) : null;
         lock (_lock)
         {
-            if (_stopped)
+            if (result is null && TryAdd(write, deadline, resultBytesMax, NodeTracing.Current, abandoned, out result) is { } pending)
             {
-                return Task.FromResult<WriteResult>(new WriteResult.NotDone(Stopping()));
-            }
+                if (isDetached)
+                {
+                    pending.Lane.Detached.Add(pending.Command.Id.Sequence);
+                }
 
-            var bytes = WriteSize.Of(write);
-            if (!_waiting.Allows(write, bytes))
-            {
-                return Task.FromResult<WriteResult>(new WriteResult.NotDone(Overloaded()));
+                AddAttempt(pending);
             }
-
-            var command = write with { Id = new(self.Value, incarnation, _nextSequence++) };
-            var lane = _lanes.GetValueOrDefault(command.Lane) ?? (_lanes[command.Lane] = new());
-            lane.Count++;
-            pending = new(command, lane, bytes, deadline, resultBytesMax, NodeTracing.Current)
-            {
-                AddedAtMs = runtime.Time.GetTickMs(),
-                Abandoned = abandoned,
-                Completion = runtime.NewCompletion<WriteResult>(),
-            };
-            _pending.Add(command.Id.Sequence, pending);
-            if (isDetached)
-            {
-                lane.Detached.Add(command.Id.Sequence);
-            }
-
-            _waiting.Add(command, bytes);
-            AddAttempt(pending);
         }
 
         SendAttempts();
-        return pending.Completion.Task;
+        return result;
+    }
+
+    /// <summary>
+    /// Adds the commits of a group. Those without a result are always sent in one message, so that they reach any leader in their order.
+    /// </summary>
+    /// <param name="commits">The commits, in their order; their ids are assigned here.</param>
+    /// <param name="resultBytesMax">Maximum bytes of the result rows of each.</param>
+    /// <returns>Their results, in the same order.</returns>
+    public IReadOnlyList<Task<WriteResult>> SubmitGroup(IReadOnlyList<GroupedCommit> commits, long resultBytesMax)
+    {
+        var refusals = commits.Select(commit => RefusalOf(commit.Command)).ToList();
+        var results = new Task<WriteResult>[commits.Count];
+        lock (_lock)
+        {
+            List<Pending> group = [];
+            foreach (var (i, commit) in commits.Index())
+            {
+                if (refusals[i] is { } refusal)
+                {
+                    results[i] = Refuse(refusal);
+                }
+                else if (
+                    TryAdd(
+                        commit.Command,
+                        runtime.Time.DeadlineAfter(commit.Limit),
+                        resultBytesMax,
+                        commit.Trace,
+                        default,
+                        out results[i]
+                    ) is
+                    { } pending
+                )
+                {
+                    pending.Group = group;
+                    group.Add(pending);
+                }
+            }
+
+            if (group is [var first, ..])
+            {
+                AddAttempt(first);
+            }
+        }
+
+        SendAttempts();
+        return results;
     }
 
     /// <summary>The writes, without operations and commits. Those that wait or run on the leader seem to be committing.</summary>
@@ -338,6 +360,40 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         Expire((_, _) => true, Stopping);
     }
 
+    private static Task<WriteResult> Refuse(Failure failure) => Task.FromResult<WriteResult>(new WriteResult.NotDone(failure));
+
+    /// <summary>Adds a write without sending it. Returns null if it is refused. The caller holds the lock.</summary>
+    private Pending? TryAdd(
+        WriteCommand write,
+        Deadline deadline,
+        long resultBytesMax,
+        ActivityContext trace,
+        CancellationToken abandoned,
+        out Task<WriteResult> result
+    )
+    {
+        var bytes = WriteSize.Of(write);
+        if (_stopped || !_waiting.Allows(write, bytes))
+        {
+            result = Refuse(_stopped ? Stopping() : Overloaded());
+            return null;
+        }
+
+        var command = write with { Id = new(self.Value, incarnation, _nextSequence++) };
+        var lane = _lanes.GetValueOrDefault(command.Lane) ?? (_lanes[command.Lane] = new());
+        lane.Count++;
+        var pending = new Pending(command, lane, bytes, deadline, resultBytesMax, trace)
+        {
+            AddedAtMs = runtime.Time.GetTickMs(),
+            Abandoned = abandoned,
+            Completion = runtime.NewCompletion<WriteResult>(),
+        };
+        _pending.Add(command.Id.Sequence, pending);
+        _waiting.Add(command, bytes);
+        result = pending.Completion.Task;
+        return pending;
+    }
+
     /// <summary>Whether the wait for a write is over. The caller holds the lock.</summary>
     private bool HasExpired(Pending pending, bool isSettled)
     {
@@ -413,6 +469,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private void Remove(Pending pending)
     {
         _pending.Remove(pending.Command.Id.Sequence);
+        pending.Group?.Remove(pending);
         pending.Lane.Detached.Remove(pending.Command.Id.Sequence);
         pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
         _waiting.Remove(pending.Command, pending.Bytes);
@@ -463,6 +520,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Whether a write can still be sent to the leader of a term, now or when it is settled.</summary>
     private static bool MayGoTo(Pending pending, Term term) => pending.SentTerm == term || !(pending.MayBeSkipped || pending.IsOvertaken);
 
+    /// <summary>Whether a write can be sent to the leader of a term now.</summary>
+    private bool MayGoNow(Pending pending, Term term) => MayGoTo(pending, term) && (IsSettled(pending) || pending.SentTerm == term);
+
     /// <summary>The detached writes before a write in its lane, the last one first. The caller holds the lock.</summary>
     private IEnumerable<Pending> DetachedBefore(Pending pending) =>
         pending.Lane.Detached.Count == 0
@@ -472,11 +532,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>The attempt to send now, if any. The caller holds the lock.</summary>
     private (NodeId Leader, ForwardedWrite Attempt)? NextAttempt(Pending pending)
     {
-        if (
-            _leadership is not { Leader: { } leader, Term: var term }
-            || !MayGoTo(pending, term)
-            || !(IsSettled(pending) || pending.SentTerm == term)
-        )
+        if (_leadership is not { Leader: { } leader, Term: var term } || !MayGoNow(pending, term))
         {
             pending.Lane.HeldBack.Remove(pending.Command.Id.Sequence);
             return null;
@@ -544,11 +600,31 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         _holding.RemoveAll(lane => lane.HeldBack.Count == 0);
     }
 
+    /// <summary>Adds an attempt of a write, if it may be sent. The first pending commit of a group takes the others with it.</summary>
     private void AddAttempt(Pending pending)
     {
-        if (NextAttempt(pending) is { } attempt)
+        var group = pending.Group;
+        if (
+            group is not null
+            && !(group[0] == pending && _leadership is { Term: var term } && group.TrueForAll(next => MayGoNow(next, term)))
+        )
         {
-            _unsent.Enqueue(attempt);
+            return;
+        }
+
+        if (NextAttempt(pending) is var (leader, attempt))
+        {
+            _unsent.Enqueue(
+                (
+                    leader,
+                    group is null
+                        ? attempt
+                        : attempt with
+                        {
+                            Successors = [.. group.Skip(1).Select(next => NextAttempt(next)!.Value.Attempt)],
+                        }
+                )
+            );
         }
     }
 
@@ -698,6 +774,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         public WriteCommand Command { get; } = command;
 
         public LaneWrites Lane { get; } = lane;
+
+        /// <summary>For a commit in a group, all pending commits of that group, in order; otherwise null.</summary>
+        public List<Pending>? Group { get; set; }
 
         public bool IsDetached => Lane.Detached.Contains(Command.Id.Sequence);
 

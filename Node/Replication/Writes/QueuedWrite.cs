@@ -21,6 +21,9 @@ internal sealed record QueuedWrite(
     /// </summary>
     public LeaderTransaction? LockRequester { get; init; }
 
+    /// <summary>Whether it is a commit that must be in the same entry as the one before it.</summary>
+    public bool IsSuccessor => Command.Group is GroupPlace.Successor;
+
     /// <summary>For a commit: the master if a statement of the transaction was sent to it. Otherwise null.</summary>
     public int? Master { get; init; }
 

@@ -10,8 +10,8 @@ namespace DistDb.Node.Replication.Writes;
 /// The writes that the leader has received and not executed yet, and the interactive transactions that wait for the write lock. Empty at
 /// other nodes. Thread safe.
 /// <para>Each lane has a queue, in order of arrival. A transaction gets the write lock when all earlier writes to its database are
-/// executed. Until it releases the lock, only its commit leaves the queue. So neither transactions nor writes overtake each other.
-/// Operations have no order.</para>
+/// executed. Until it releases the lock, only its commit leaves the queue, together with the commits of its group. So only the members of a
+/// group overtake other transactions and writes. Operations have no order.</para>
 /// </summary>
 /// <param name="options">The limits.</param>
 /// <param name="time">The clock.</param>
@@ -122,6 +122,34 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
+    /// <summary>Adds the commits of a group at once, so that no batch takes only some of them.</summary>
+    /// <returns>The errors to send back at once.</returns>
+    public List<WriteRefused> EnqueueGroup(IReadOnlyList<ForwardedWrite> commits)
+    {
+        lock (_lock)
+        {
+            List<WriteRefused> refused = [];
+            foreach (var commit in commits)
+            {
+                refused.AddRange(Enqueue(commit) is { } failure ? [new(commit.Command.Id, commit.Term, failure)] : []);
+            }
+
+            // The open member has seen the rows of the group and no others, so it could not continue after another client's write.
+            if (
+                commits[0].Command is { Group: GroupPlace.First(var holder, _, { } heir), Lane: var name }
+                && _lanes.GetValueOrDefault(name) is { } lane
+                && lane.LockHolder?.Id == holder
+                && lane.Find(write => write.LockRequester?.Id == heir) is { } place
+            )
+            {
+                lane.Remove(place);
+                lane.PutBack(place.Value);
+            }
+
+            return refused;
+        }
+    }
+
     /// <summary>Returns false if the write is early.</summary>
     private bool TryAdd(ForwardedWrite write, out Failure? verdict)
     {
@@ -167,7 +195,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
     /// <summary>Queues a transaction to wait for the write lock, unless this node no longer leads its term.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="term">The term of its request.</param>
-    /// <param name="isFirst">Whether it overtakes all that wait, because it had the write lock under the previous leader.</param>
+    /// <param name="isFirst">Whether it overtakes all that wait, because it has had the write lock before it was resumed.</param>
     public void RequestLock(LeaderTransaction transaction, Term term, bool isFirst = false)
     {
         lock (_lock)
@@ -201,15 +229,10 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             lane.LockHolder = transaction;
 
             // The commit of a resumed transaction may be here already, behind writes that must now wait for it.
-            if (
-                transaction.Stage.Request?.Resumption is not null
-                && lane.Find(write => write.Command.Interactive?.Transaction == transaction.Id) is { } commit
-            )
-            {
-                lane.Remove(commit);
-                lane.Add(commit.Value);
-            }
-
+            var commits = transaction.Stage.Request?.Resumption is null
+                ? []
+                : lane.RemoveAll(write => write.Command.LockHolder == transaction.Id);
+            commits.ForEach(lane.Add);
             return transaction;
         }
     }
@@ -235,12 +258,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             long bytes = 0;
-            while (
-                operation is null
-                && lane.Next is { LockRequester: null } next
-                && taken.Count < options.BatchWritesMax
-                && (taken.Count == 0 || !(bytes + next.Bytes > options.BatchBytesMax || next.RunsAlone || taken[0].RunsAlone))
-            )
+            while (operation is null && lane.Next is { LockRequester: null } next && (taken.Count == 0 || MayJoin(next)))
             {
                 bytes += next.Bytes;
                 taken.Add(Remove(lane, lane.Writes.First!));
@@ -253,6 +271,11 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             }
 
             return taken;
+
+            // A member of a group would fail in a later batch. Its node limits the size of the group.
+            bool MayJoin(QueuedWrite next) =>
+                !(next.RunsAlone || taken[0].RunsAlone)
+                && (next.IsSuccessor || (taken.Count < options.BatchWritesMax && bytes + next.Bytes <= options.BatchBytesMax));
         }
     }
 
@@ -532,17 +555,33 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
         public void NoteExpired(TimeSpan wait) => ExpiredWait = LockHolder is not null && wait > ExpiredWait ? wait : ExpiredWait;
 
-        public void Add(QueuedWrite write)
-        {
-            _transactionCount += IsOfTransaction(write) ? 1 : 0;
-            _ = ReleasesLock(write) ? Writes.AddFirst(write) : Writes.AddLast(write);
-        }
+        /// <summary>Adds a write at the end. Commits that return the write lock go to the front, in their order.</summary>
+        public void Add(QueuedWrite write) => Insert(write, before: ReleasesLock(write) ? Find(other => !ReleasesLock(other)) : null);
 
-        /// <summary>Adds a write at the front, but behind the commit that it must wait for.</summary>
+        /// <summary>
+        /// Adds a write at the front, but behind the commits that it must wait for. The heir of a group also stays behind the transactions
+        /// that are being resumed, because one of them may be about to commit that group.
+        /// </summary>
         public void PutBack(QueuedWrite write)
         {
-            _transactionCount += IsOfTransaction(write) ? 1 : 0;
-            _ = Writes.First is { } first && ReleasesLock(first.Value) ? Writes.AddAfter(first, write) : Writes.AddFirst(write);
+            var isHeir = ResumptionOf(write) is { Point.FollowsGroup: true };
+            Insert(
+                write,
+                ReleasesLock(write) ? Writes.First : Find(other => !ReleasesLock(other) && !(isHeir && ResumptionOf(other) is not null))
+            );
+        }
+
+        /// <summary>Removes some writes, and returns them in their order.</summary>
+        public List<QueuedWrite> RemoveAll(Func<QueuedWrite, bool> which)
+        {
+            List<QueuedWrite> removed = [];
+            while (Find(which) is { } node)
+            {
+                Remove(node);
+                removed.Add(node.Value);
+            }
+
+            return removed;
         }
 
         public void Remove(LinkedListNode<QueuedWrite> node)
@@ -562,8 +601,17 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             return node;
         }
 
+        private static Resumption? ResumptionOf(QueuedWrite write) => write.LockRequester?.Stage.Request?.Resumption;
+
         private static bool IsOfTransaction(QueuedWrite write) => write.LockRequester is not null || write.Command.Interactive is not null;
 
-        private bool ReleasesLock(QueuedWrite write) => LockHolder is not null && write.Command.Interactive?.Transaction == LockHolder.Id;
+        private bool ReleasesLock(QueuedWrite write) => LockHolder is not null && write.Command.LockHolder == LockHolder.Id;
+
+        /// <param name="before">The write that follows it; null to add it at the end.</param>
+        private void Insert(QueuedWrite write, LinkedListNode<QueuedWrite>? before)
+        {
+            _transactionCount += IsOfTransaction(write) ? 1 : 0;
+            _ = before is null ? Writes.AddLast(write) : Writes.AddBefore(before, write);
+        }
     }
 }

@@ -36,7 +36,7 @@ public sealed class PeerMessageCodecTests
     public void Resumptions_and_qualified_votes_have_their_own_kinds_and_need_the_new_protocol()
     {
         var id = Guid.AllBitsSet;
-        var point = new ResumePoint(new(5), new(id, 6, ulong.MaxValue), HasWriteLock: true, Master: 2, SpentMs: 7);
+        var point = new ResumePoint(new(5), new(id, 6, ulong.MaxValue), HasWriteLock: true, Master: 2, SpentMs: 7) { FollowsGroup = true };
         var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 8, Master: null);
         var reply = new TransactionReply(new(1), id, 1, IsOver: false, null, null) { Point = point };
         PeerMessage[] messages =
@@ -54,6 +54,49 @@ public sealed class PeerMessageCodecTests
         messages.Should().OnlyContain(message => message.Protocol == ProtocolVersion.Release06);
         PeerMessageCodec.ReadAll(Encode(messages), _from, _to).Skip(1).Should().Equal(messages.Skip(1));
         Encode(PeerMessageCodec.ReadAll(Encode(messages), _from, _to)).Should().Equal(Encode(messages));
+    }
+
+    [Fact]
+    public void Group_of_commits_is_one_message_and_needs_the_new_protocol()
+    {
+        var (random, first, second) = (new RandomCommands(9), Guid.AllBitsSet, new Guid($"{2:x32}"));
+        var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: null);
+        var successor = new GroupPlace.Successor(first, first, new() { WithoutForeignKeys = true, HidesIds = true });
+        var group = new ForwardedWrite(
+            new(1),
+            1,
+            100,
+            0,
+            new() { Interactive = new(first), Group = new GroupPlace.First(first, 5, second) }
+        )
+        {
+            Successors =
+            [
+                new(
+                    new(1),
+                    1,
+                    200,
+                    0,
+                    new()
+                    {
+                        Interactive = new(second, 6, 7),
+                        Delegated = work,
+                        Group = successor,
+                    }
+                ),
+            ],
+        };
+
+        var copy = (ForwardedWrite)PeerMessageCodec.ReadAll(Encode([group]), _from, _to).Single();
+
+        (Encode([group])[0], group.Protocol).Should().Be((49, ProtocolVersion.Release06));
+        (copy.Command.Group, copy.Successors.Single().Command.Group).Should().Be((group.Command.Group, successor));
+        Encode([copy]).Should().Equal(Encode([group]));
+        for (var i = 0; i < 2000; i++)
+        {
+            var bytes = random.Damage(Encode([group]));
+            CodecTests.OnlyInvalidData(() => PeerMessageCodec.ReadAll(bytes, _from, _to), bytes);
+        }
     }
 
     [Fact]

@@ -1,0 +1,13 @@
+using System.Diagnostics;
+using DistDb.Node.Commands;
+using DistDb.Node.Telemetry;
+
+namespace DistDb.Node.Replication.Writes;
+
+/// <summary>The commit of an interactive transaction, which may be sent together with others (docs/adr/0056).</summary>
+/// <param name="Limit">Its time limit, which begins when it is sent.</param>
+internal sealed record GroupedCommit(WriteCommand Command, TimeSpan Limit)
+{
+    /// <summary>The trace of its client's request; default if there is none.</summary>
+    public ActivityContext Trace { get; } = NodeTracing.Current;
+}

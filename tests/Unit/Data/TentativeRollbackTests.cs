@@ -1,0 +1,93 @@
+using DistDb.Data;
+using DistDb.Data.Calls;
+
+namespace DistDb.Tests.Unit.Data;
+
+/// <summary>A transaction of a group (ADR 56) may have read rows that are never committed. Only its end reveals that.</summary>
+public sealed class TentativeRollbackTests : ICallTransport, IDisposable
+{
+    private readonly DistDbConnection _connection;
+    private bool _isTentative = true;
+    private NodeFailure? _rollbackFailure = NodeFailure.Of(new("http://a"), new("transaction_lost", 409, "lost"));
+
+    public TentativeRollbackTests()
+    {
+        var cluster = new Cluster([new("http://a")], new(HttpClients.Of(ca: null), token: null, given: []))
+        {
+            Transport = this,
+            ServerVersion = "",
+        };
+        _connection = new("Database=shop", cluster);
+        _connection.Open();
+    }
+
+    public void Dispose() => _connection.Dispose();
+
+    [Theory]
+    [InlineData("Rollback", false)]
+    [InlineData("Rollback", true)]
+    [InlineData("Dispose", false)]
+    [InlineData("ROLLBACK", false)]
+    public void Rollback_that_is_not_confirmed_fails_and_ends_the_transaction(string how, bool isNodeDown)
+    {
+        _rollbackFailure = isNodeDown ? NodeFailure.Unreachable(new("http://a"), "it is down", mayBeDone: false) : _rollbackFailure;
+        using (var transaction = Begin())
+        {
+            Action end = how switch
+            {
+                "Rollback" => transaction.Rollback,
+                "Dispose" => transaction.Dispose,
+                _ => () => Execute(how),
+            };
+
+            end.Should().Throw<DistDbException>().Which.Code.Should().Be("transaction_lost");
+        }
+
+        _rollbackFailure = null;
+        Begin().Rollback();
+    }
+
+    [Fact]
+    public void Rollback_of_a_transaction_that_has_seen_only_committed_rows_cannot_fail()
+    {
+        _isTentative = false;
+
+        Begin().Invoking(transaction => transaction.Rollback()).Should().NotThrow();
+    }
+
+    [Fact]
+    public void Connection_closes_although_the_rollback_fails()
+    {
+        Begin();
+
+        _connection.Close();
+
+        _connection.State.Should().Be(System.Data.ConnectionState.Closed);
+    }
+
+    Task<Answer> ICallTransport.CallAsync(Uri server, Call call, CancellationToken cancellation) =>
+        call.Kind == CallKind.Rollback && _rollbackFailure is { } failure
+            ? Task.FromException<Answer>(failure)
+            : Task.FromResult(
+                new Answer([StatementResult.Nothing], Index: 7)
+                {
+                    Transaction = "1",
+                    Server = server,
+                    IsTentative = _isTentative,
+                }
+            );
+
+    private DistDbTransaction Begin()
+    {
+        var transaction = _connection.BeginTransaction();
+        Execute("DELETE FROM t");
+        return transaction;
+    }
+
+    private void Execute(string sql)
+    {
+        using var command = _connection.CreateCommand();
+        command.CommandText = sql;
+        command.ExecuteNonQuery();
+    }
+}
