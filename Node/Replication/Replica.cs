@@ -282,7 +282,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             )
             {
                 OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
-                NextTimeMs = () => clock.Next(Databases.LastTimeMs),
+                NextTimeMs = minMs => clock.Next(Math.Max(minMs, Databases.LastTimeMs)),
                 Self = Id,
                 Protocol = () => Applied.Rules.Protocol,
                 OnDifference = name => Repair.Contradict(name, Position.Dispatched),

@@ -276,6 +276,23 @@ public sealed class ResumptionTests
         (await draining.WaitAsync(TimeSpan.FromSeconds(0.1), cluster.Time)).Should().Be(1);
     }
 
+    [Scenario]
+    public async Task Later_writes_have_no_earlier_time_if_the_old_leader_was_ahead()
+    {
+        await using var cluster = await StartAsync();
+        cluster.ShiftClocks(TimeSpan.FromSeconds(30));
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        using var transaction = await BeginAsync(cluster, _immediate, "UPDATE t SET n = unixepoch()");
+        cluster.ShiftClocks(TimeSpan.Zero);
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        await FailOverAsync(cluster);
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+
+        await TenantCluster.DoAsync(cluster, 2, "a", "INSERT INTO t VALUES (unixepoch())");
+
+        (await ValuesAsync(cluster)).Should().HaveCount(2).And.BeInAscendingOrder();
+    }
+
     private static Task<ScenarioCluster> StartAsync() => TenantCluster.StartAsync(ScenarioCluster.Options);
 
     /// <summary>In other scenarios, the leader waits a minute for a silent node.</summary>

@@ -67,8 +67,10 @@ internal sealed class LeaderTransactions(
     /// <summary>The state of a node.</summary>
     public required Func<NodeId, OriginState> OriginOf { get; init; }
 
-    /// <summary>The time that a new entry would have, in milliseconds since 1970 UTC.</summary>
-    public required Func<long> NextTimeMs { get; init; }
+    /// <summary>
+    /// Returns the time that a new entry would have, in milliseconds since 1970 UTC. From now on, no entry is earlier than the argument.
+    /// </summary>
+    public required Func<long, long> NextTimeMs { get; init; }
 
     /// <summary>Accepts the transactions of a term from now on, and ends those of another.</summary>
     /// <param name="term">The term; null if this node is not the leader.</param>
@@ -691,7 +693,9 @@ internal sealed class LeaderTransactions(
 
     private TransactionJournal Begin(LeaderTransaction transaction, Resumption? resumption)
     {
-        var context = resumption?.Point.Context ?? new(transaction.Id, NextTimeMs(), runtime.NextRandom());
+        // The previous leader's clock may have been ahead. The writes after a resumed transaction must not get an earlier time than it has.
+        var timeMs = NextTimeMs(resumption?.Point.Context.TimeMs ?? 0);
+        var context = resumption?.Point.Context ?? new(transaction.Id, timeMs, runtime.NextRandom());
         transaction.BegunAt = runtime.Time.GetTimestamp() - ((resumption?.AgeMs ?? 0) * runtime.Time.TimestampFrequency / 1000);
         return transaction.Content = TransactionExecutor.NewJournal(transaction.Start, context, transaction.Origin == Self, resumption);
     }
