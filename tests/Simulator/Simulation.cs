@@ -58,6 +58,7 @@ internal sealed class Simulation
             new ConflictWorkload(cluster),
             new WriteLockWorkload(cluster),
             new RowidWorkload(cluster, databases[0]),
+            new GroupWorkload(cluster, databases[2]),
         ];
         _workloads = [_probe = new(cluster), _chain = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
     }
@@ -778,12 +779,24 @@ internal sealed class Simulation
         for (var count = 0; count < 2; count++)
         {
             var interrupted = new InterruptedTransaction(_cluster, () => Leader);
-            await CreateAsync(interrupted.Name, interrupted.Schema);
+            await InterruptAsync(interrupted, interrupted.Name);
+        }
+
+        if (_cluster.Settings.Replication is { Transactions.CountMax: >= 10, Writes.PendingWritesMax: >= 10 })
+        {
+            Announce("Groups of transactions are interrupted.");
+            var groups = new InterruptedGroup(_cluster, () => Leader);
+            await InterruptAsync(groups, groups.Name);
+        }
+
+        async Task InterruptAsync(Workload workload, string database)
+        {
+            await CreateAsync(database, workload.Schema);
             await _cluster.UntilAsync(() => Leader is not null, "there is a leader");
-            await WithinAsync(Task.WhenAll(interrupted.Start(default)), "the interrupted transaction has ended", _recoveryMax);
+            await WithinAsync(Task.WhenAll(workload.Start(default)), "the interrupted transactions have ended", _recoveryMax);
             await RecoverAsync();
-            await WithinAsync(interrupted.CheckAsync(), "the interrupted transaction is checked", _recoveryMax);
-            await DropAsync(interrupted.Name);
+            await WithinAsync(workload.CheckAsync(), "the interrupted transactions are checked", _recoveryMax);
+            await DropAsync(database);
         }
 
         Task HandOverAsync() => Leader?.Node!.Replica.Raft.TransferLeadershipAsync() ?? Task.CompletedTask;

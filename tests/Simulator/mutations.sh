@@ -89,10 +89,10 @@ mutate delegated-lock-not-exclusive $transactions/LeaderTransactions.cs '|| requ
 mutate lost-lock-commits $transactions/LeaderTransactions.cs 'Expire(transaction, timeout);' \
   'if (transaction.Stage is Delegated) queue.ReleaseLock(transaction); else Expire(transaction, timeout);'
 mutate returned-work-dropped $transactions/LeaderTransactions.cs 'TakeBack(transaction, request.Delegated)' 'TakeBack(transaction, null)'
-mutate lock-holder-behind $transactions/DelegatedLocks.cs 'start, grant, limits' \
-  'start, grant with { Position = new(databases.PositionOf(start.Database)) }, limits'
+mutate lock-holder-behind $transactions/DelegatedLocks.cs 'start, grant, point' \
+  'start, grant with { Position = new(databases.PositionOf(start.Database)) }, point'
 mutate lock-holder-ahead $transactions/DelegatedLocks.cs 'databases.PositionOf(database) == call.Lock.Position.Value' 'true'
-mutate lock-holder-has-own-seed $transactions/DelegatedLock.cs 'grant.Context' 'grant.Context with { Seed = 0 }'
+mutate lock-holder-has-own-seed $transactions/DelegatedLock.cs 'start, grant.Context' 'start, grant.Context with { Seed = 0 }'
 mutate delegated-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matches(' 'transaction.IsResumed && !seen.Matches('
 
 # Broken rules of resumed transactions.
@@ -106,8 +106,29 @@ mutate commit-not-resumed $transactions/Transaction.cs 'IsOver || _history is nu
 mutate resumed-commit-keeps-lock $transactions/Transaction.cs ' || leader.Resumed is not null' ''
 mutate resumed-after-restore $transactions/TransactionExecutor.cs '&& databases.MayBeReplacedAfter(' \
   '&& false && databases.MayBeReplacedAfter('
+mutate resumed-time-goes-back $transactions/LeaderTransactions.cs 'resumption?.Point.Context.TimeMs ?? 0' '0'
 mutate resumed-with-new-age $transactions/LeaderTransactions.cs 'resumption?.AgeMs ?? 0' '0'
 mutate stop-does-not-drain $transactions/TransactionRegistry.cs 'open => !open.IsIdle' 'open => false'
+
+# Broken rules of groups.
+writer=Database/Writes/DatabaseWriter.cs
+mutate group-after-other-write Replication/Writes/BatchExecutor.cs 'batch.Succeeded.Count == 0 && databases.PositionOf' \
+  'true || databases.PositionOf'
+mutate member-without-predecessor Replication/Writes/BatchExecutor.cs ': batch.Succeeded.LastOrDefault()' \
+  ': true || batch.Succeeded.LastOrDefault()'
+mutate rollback-does-not-wait $transactions/Transaction.cs 'return _predecessors is null' 'return true'
+mutate reader-does-not-wait $transactions/Transaction.cs 'return AwaitPredecessorsAsync(commit.Limit, cancellationToken);' \
+  'return Task.FromResult<WriteResult>(new WriteResult.Done(default, []));'
+mutate error-from-lost-row $transactions/DelegatedLocks.cs 'delegated.Passed is not null || ' ''
+mutate group-outlives-suspension $writer 'withPredecessors: isOnGroup' 'withPredecessors: false'
+mutate violation-in-group $writer '_connection.HasForeignKeyViolation || ' ''
+mutate member-gets-later-time $writer 'write?.Interactive?.TimeMs ?? ' ''
+mutate used-key-precedes $writer '_writes.IsUsed(key)' 'false'
+mutate group-is-split Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' ''
+mutate group-waits-for-idle $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '(100 * owner.PassingTime)'
+mutate heir-not-named $transactions/CommitGroup.cs 'first.Position.Value, _holder)' 'first.Position.Value, null)'
+mutate heir-before-group Replication/Writes/WriteQueue.cs '{ Point.FollowsGroup: true }' '{ AgeMs: -1 }'
+mutate successor-of-overruled Database/Writes/OverruledEntry.cs 'if (MayFollowLostMember(i))' 'if (i < 0)'
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'

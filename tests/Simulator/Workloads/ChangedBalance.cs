@@ -22,6 +22,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
 
     // Nothing can notice if a client writes back what it has read from the leader's file, as long as no other file was involved.
     private bool _mayHaveSpread;
+    private bool _mayHavePaid;
 
     /// <summary>The database.</summary>
     public string Name { get; } = $"account{cluster.NextNumber()}";
@@ -35,7 +36,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         var isLeader = changed.Node!.Topology.Leader == changed.Node.Id;
         return
         [
-            isLeader && Random.Next(3) == 0
+            isLeader && Random.Next(2) == 0
                 ? PayOutAsync()
                 : Random.Pick(CopyAsync, ExportAsync, WriteBackAsync, WriteBackAsync, PayOutAsync)(),
         ];
@@ -48,7 +49,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
             found[0].Integer == 17 || _mayHaveSpread,
             $"All nodes have stored the balance {found[0]} from the file of node {changed.Id}."
         );
-        Require(found[1].Integer == 0, "A payout was stored without its debit.");
+        Require(found[1].Integer == 0 || _mayHavePaid, "A payout was stored without its debit.");
     }
 
     private async Task CopyAsync()
@@ -98,7 +99,8 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         for (var count = 0; count < 5; count++)
         {
             var (term, hasLed) = (changed.Node!.Monitor.View.Term, changed.Node.Topology.Leader == changed.Node.Id);
-            var failure = await RunAsync(process, options, Read, read => $"UPDATE account SET balance = {read.Rows!.Rows[0][0].Integer}");
+            var result = await RunAsync(process, options, Read, read => $"UPDATE account SET balance = {read.Rows!.Rows[0][0].Integer}");
+            var failure = (result as WriteResult.NotDone)?.Failure;
             _mayHaveSpread |= !isKnown && !TransactionJournal.IsDifference(failure) && (hasLed || changed.Node.Monitor.View.Term != term);
             isKnown |= TransactionJournal.IsDifference(failure);
             Cluster.Count($"changed balance written back: {(TransactionJournal.IsDifference(failure) ? "noticed" : "not noticed")}");
@@ -111,7 +113,9 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
 
     /// <summary>Followers leave out a changed transaction only when the cluster has been upgraded.</summary>
     private Task PayOutAsync() =>
-        changed.Node!.Topology.Protocol < ProtocolVersion.ChangedTransactionsAreLeftOut ? WriteBackAsync() : DebitAndPayAsync();
+        changed.Node!.Topology.Protocol < ProtocolVersion.ChangedTransactionsAreLeftOut
+            ? WriteBackAsync()
+            : Random.Pick(DebitAndPayAsync, PayInGroupAsync)();
 
     private async Task DebitAndPayAsync() =>
         await RunAsync(
@@ -121,10 +125,29 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
             debit => debit.RowsAffected > 0 ? "INSERT INTO payout VALUES (50)" : Read
         );
 
+    /// <summary>
+    /// One transaction debits, and the next one pays if it sees that. On the changed node, they usually share an entry, in which only the
+    /// debit has another effect on the other nodes.
+    /// </summary>
+    private async Task PayInGroupAsync()
+    {
+        const string Debit = "UPDATE account SET balance = balance - 50 WHERE balance >= 50";
+        var options = NewOptions() with { Mode = TransactionMode.Immediate };
+        var results = await Task.WhenAll(
+            // The leader forms groups only while its transactions wait for each other.
+            RunAsync(changed.Process!, options, Read, _ => Read),
+            RunAsync(changed.Process!, options, Read, _ => Debit),
+            RunAsync(changed.Process!, options, Read, read => read.Rows!.Rows[0][0].Integer == 31 ? "INSERT INTO payout VALUES (50)" : Read)
+        );
+
+        // In a later entry, the payout is a new value that a client has read on the leader.
+        _mayHavePaid = results[2] is not WriteResult.Done paid || paid.Index != (results[1] as WriteResult.Done)?.Index;
+    }
+
     private TransactionOptions NewOptions() => new() { Database = Name, Client = ClientAddress.Application };
 
-    /// <summary>Runs a transaction whose second statement depends on the result of the first. Returns the first error, or null.</summary>
-    private async Task<Failure?> RunAsync(
+    /// <summary>Runs a transaction whose second statement depends on the result of the first.</summary>
+    private async Task<WriteResult?> RunAsync(
         SimulatedProcess process,
         TransactionOptions options,
         string first,
@@ -141,8 +164,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
             step = step.Failure is null ? await transaction!.RunAsync(RandomCluster.Sql(second(step.Result!)), limit, default) : step;
             return step.Failure is null ? await transaction!.CommitAsync(limit, default) : new WriteResult.NotDone(step.Failure);
         });
-        var error = (result as WriteResult.NotDone)?.Failure;
-        Cluster.Judge(process, first, error, TransactionErrors);
-        return error;
+        Cluster.Judge(process, first, (result as WriteResult.NotDone)?.Failure, TransactionErrors);
+        return result;
     }
 }

@@ -1,0 +1,223 @@
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Transport;
+using DistDb.Tests.Checkers.Linearizability;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.Simulator.Workloads;
+
+/// <summary>
+/// Bursts of transactions on one node, which commit in groups (ADR 56). Most append a row with a unique number to a table, so each state of
+/// that table has its own sum. Whatever a client may rely on must be a state that the final table has passed through: the reads of
+/// transactions that have ended without an error, the rows that a constraint error has revealed, and all reads outside of transactions.
+/// </summary>
+/// <param name="cluster">The cluster.</param>
+/// <param name="database">The database for its tables.</param>
+internal sealed class GroupWorkload(RandomCluster cluster, string database) : Workload(cluster)
+{
+    private const string ReadState = "SELECT count(*), ifnull(sum(number), 0), ifnull(max(number), 0) FROM links";
+
+    private readonly List<(State State, string Reader)> _seen = [];
+    private readonly List<(long Number, Outcome Outcome)> _appended = [];
+    private readonly List<long> _conflicting = [];
+
+    /// <summary>What a transaction does after it has read the state.</summary>
+    public enum Kind
+    {
+        /// <summary>It appends a row with the state that it has seen, and commits.</summary>
+        Append,
+
+        /// <summary>It appends a row without having read anything, so that its results depend on no other transaction.</summary>
+        AppendBlindly,
+
+        /// <summary>It only commits.</summary>
+        Read,
+
+        /// <summary>It appends a row, and rolls back.</summary>
+        RollBack,
+
+        /// <summary>It inserts the highest number again, which violates a constraint, and then appends.</summary>
+        Duplicate,
+
+        /// <summary>Its first commit violates a deferred foreign key. It then appends the missing row.</summary>
+        ViolateForeignKey,
+    }
+
+    public override IReadOnlyList<string> Databases => [database];
+
+    public override IReadOnlyList<string> Schema =>
+        [
+            "CREATE TABLE links(position INTEGER NOT NULL, number INTEGER PRIMARY KEY, seen_sum, time)",
+            "CREATE TABLE referrers(number REFERENCES links DEFERRABLE INITIALLY DEFERRED)",
+        ];
+
+    public override IEnumerable<Task> Start(CancellationToken stop)
+    {
+        Cluster.Network.Sending += letter =>
+        {
+            if (letter.Message is ForwardedWrite { Command.Group: GroupPlace.First first } group)
+            {
+                Cluster.Count(
+                    $"group: {(group.Successors.Count > 0 ? "several commits" : "one commit")}{(first.Heir is null ? "" : ", heir")}"
+                );
+            }
+        };
+        return [RepeatAsync(BurstAsync, 0.6, stop)];
+    }
+
+    public override async Task CheckAsync()
+    {
+        var sql = "SELECT position, number, seen_sum, time FROM links ORDER BY position";
+        var rows = (await Cluster.QueryUntilDoneAsync(database, sql)).Rows.Rows;
+        List<State> states = [default];
+        foreach (var (i, row) in rows.Index())
+        {
+            Require(
+                row[0].Integer == i && (row[2] == SqlValue.Null || row[2].Integer == states[^1].Sum),
+                $"The transaction {row[1]} was committed on other data than it has seen."
+            );
+            Require(i == 0 || string.CompareOrdinal(rows[i - 1][3].Text, row[3].Text) <= 0, $"The time goes back at transaction {row[1]}.");
+            states.Add(new(i + 1, states[^1].Sum + row[1].Integer));
+        }
+
+        var numbers = rows.Select(row => row[1].Integer).ToHashSet();
+        _seen.ForEach(read => Require(states.Contains(read.State), $"{read.Reader} has seen {read.State}, which was never committed."));
+        _appended.ForEach(append => RequireCount(append.Outcome, numbers.Contains(append.Number) ? 1 : 0, $"transaction {append.Number}"));
+        _conflicting.ForEach(number => Require(numbers.Contains(number), $"A constraint error came from the lost row {number}."));
+    }
+
+    /// <summary>Runs a transaction, and records what its client may rely on.</summary>
+    /// <returns>Null if the process was killed. A rollback that has succeeded counts as done.</returns>
+    public async Task<WriteResult?> RunAsync(SimulatedProcess process, Member member)
+    {
+        var number = Cluster.NextNumber();
+        var options = new TransactionOptions
+        {
+            Database = database,
+            Client = ClientAddress.Application,
+            Token = member.Token,
+            Mode = TransactionMode.Immediate,
+        };
+        State? seen = null;
+        var result = await process.RequestAsync(async node =>
+        {
+            using var transaction = node.Transactions.Open(options, out var refusal);
+            return (refusal ?? await transaction!.BeginAsync(Cluster.RequestTimeout, default)) is { } failure
+                ? new WriteResult.NotDone(failure)
+                : await RunAsync(transaction!, member, number, state => seen = state);
+        });
+        var error = (result as WriteResult.NotDone)?.Failure;
+        Cluster.Judge(process, $"{member.Kind} {number}", error, [.. TransactionErrors, FailureCode.IdReused, FailureCode.Unauthorized]);
+        Require(!TransactionJournal.IsDifference(error), $"The transaction {number} has seen other data than the leader.");
+        _seen.AddRange(result is WriteResult.Done && seen is { } state ? [(state, $"The transaction {number} ({member.Kind})")] : []);
+        _appended.Add((number, member.Kind is Kind.Read or Kind.RollBack ? Outcome.NotDone : OutcomeOf(result)));
+        return result;
+    }
+
+    /// <summary>Reads the state outside of a transaction.</summary>
+    public async Task ReadAsync(SimulatedProcess process)
+    {
+        if (await Cluster.QueryAsync(process, database, ReadState, new(IsStrong: false, Cluster.SetUpAt)) is { Rows.Rows: [var row] })
+        {
+            _seen.Add((new(row[0].Integer, row[1].Integer), $"A read on node {process.Id}"));
+        }
+    }
+
+    /// <summary>Appends a row with a single statement.</summary>
+    public async Task AppendAsync(SimulatedProcess process)
+    {
+        var number = Cluster.NextNumber();
+        _appended.Add((number, OutcomeOf(await Cluster.WriteAsync(process, RandomCluster.Write(database, AppendSql(number, null))))));
+    }
+
+    private static string AppendSql(long number, long? seenSum) =>
+        $"INSERT INTO links VALUES ((SELECT count(*) FROM links), {number}, {seenSum?.ToString(null, null) ?? "NULL"}, "
+        + "strftime('%F %H:%M:%f'))";
+
+    private async Task BurstAsync()
+    {
+        var process = await Cluster.DrawProcessAsync();
+        var members = Enumerable
+            .Range(0, Random.Next(2, 6))
+            .Select(_ => new Member(Random.Next(2) == 0 ? Kind.Append : Random.Pick(Enum.GetValues<Kind>()))
+            {
+                Key = Random.Pick(
+                    null,
+                    $"group-{Cluster.NextNumber()}",
+                    $"group-{Cluster.NextNumber()}",
+                    Random.Next(8) == 0 ? "used" : null
+                ),
+                BeforeEnd = () => Random.Pick(() => Cluster.PauseAsync(Random.Pick(0, 0, 0.01, 0.2)), () => ReadAsync(process))(),
+            });
+        await Task.WhenAll([
+            .. members.Select(member => RunAsync(process, member)),
+            Random.Next(3) == 0 ? AppendAsync(process) : Task.CompletedTask,
+        ]);
+    }
+
+    private async Task<WriteResult> RunAsync(Transaction transaction, Member member, long number, Action<State> onRead)
+    {
+        var limit = Cluster.RequestTimeout;
+        var step = member.Kind == Kind.AppendBlindly ? default : await ExecuteAsync(ReadState);
+        var row = step.Result?.Rows!.Rows[0];
+        if (row is not null)
+        {
+            onRead(new(row[0].Integer, row[1].Integer));
+        }
+
+        if (member.Kind == Kind.Duplicate && row?[2].Integer is > 0 and var highest)
+        {
+            step = await ExecuteAsync(AppendSql(highest, null));
+            Require(step.Failure is not null, $"The number {highest} was inserted twice.");
+            if (step is { Failure.Code: FailureCode.Constraint, IsOver: false })
+            {
+                _conflicting.Add(highest);
+                step = default;
+            }
+        }
+        else if (member.Kind == Kind.ViolateForeignKey && step.Failure is null)
+        {
+            step = await ExecuteAsync($"INSERT INTO referrers VALUES ({number})");
+            var refusal = step.Failure ?? (await transaction.CommitAsync(limit, default) as WriteResult.NotDone)?.Failure;
+            Require(refusal is not null, $"The transaction {number} was committed with a violated foreign key.");
+            step = new(null, refusal!.Code == FailureCode.Constraint ? null : refusal);
+        }
+
+        if (member.Kind != Kind.Read && step.Failure is null)
+        {
+            step = await ExecuteAsync($"{AppendSql(number, row?[1].Integer)} RETURNING time, random()");
+        }
+
+        if (step.Failure is { } failure)
+        {
+            return new WriteResult.NotDone(failure);
+        }
+
+        await member.BeforeEnd();
+        return member.Kind != Kind.RollBack ? await transaction.CommitAsync(member.Key, limit, default)
+            : await transaction.RollBackAsync(limit, default) is { } lost ? new WriteResult.NotDone(lost)
+            : new WriteResult.Done(default, []);
+
+        Task<StepOutcome> ExecuteAsync(string sql) => transaction.RunAsync(RandomCluster.Sql(sql), limit, default);
+    }
+
+    /// <summary>A transaction of a burst.</summary>
+    public sealed record Member(Kind Kind)
+    {
+        /// <summary>The idempotency key of its commit, or null.</summary>
+        public string? Key { get; init; }
+
+        /// <summary>Its client's token, or null.</summary>
+        public StoredToken? Token { get; init; }
+
+        /// <summary>What its client does before the commit or rollback.</summary>
+        public Func<Task> BeforeEnd { get; init; } = () => Task.CompletedTask;
+    }
+
+    /// <summary>The number of rows, and the sum of their numbers.</summary>
+    private readonly record struct State(long Count, long Sum);
+}
