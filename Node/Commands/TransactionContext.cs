@@ -6,7 +6,7 @@ namespace DistDb.Node.Commands;
 /// savepoint, and the client's own savepoints are included as statements. An empty text represents a failed statement, which only changes
 /// the result of <c>changes()</c>. Statements that only read are omitted.
 /// </summary>
-/// <param name="Transaction">The transaction's id. A commit on its way to the leader contains only this; the leader has the rest.</param>
+/// <param name="Transaction">The transaction's id. Outside of a group, a commit on its way to the leader contains only this.</param>
 /// <param name="TimeMs">The value of <c>'now'</c>, in milliseconds since 1970 UTC.</param>
 /// <param name="Seed">The seed of <c>random()</c> and <c>randomblob()</c>, combined with a statement's position.</param>
 internal sealed record TransactionContext(Guid Transaction, long TimeMs = 0, ulong Seed = 0)

@@ -122,7 +122,7 @@ mutate reader-does-not-wait $transactions/Transaction.cs 'return AwaitPredecesso
 mutate error-from-lost-row $transactions/DelegatedLocks.cs 'delegated.Passed is not null || ' ''
 mutate group-outlives-suspension $writer 'withPredecessors: isOnGroup' 'withPredecessors: false'
 mutate violation-in-group $writer '_connection.HasForeignKeyViolation || ' ''
-mutate member-gets-later-time $writer 'write?.Interactive?.TimeMs ?? ' ''
+mutate member-gets-later-time Replication/Writes/BatchExecutor.cs 'timeMs ?? clock.Next' 'clock.Next'
 mutate used-key-precedes $writer '_writes.IsUsed(key)' 'false'
 mutate group-is-split Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' ''
 mutate group-waits-for-idle $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '(100 * owner.PassingTime)'

@@ -54,11 +54,6 @@ internal sealed class DatabaseWriter : IDisposable
     private long _committedVersion;
     private long _discardedVersion = Interlocked.Read(ref _lastVersion) - 1;
 
-    // No write in the content has used a later time, in milliseconds since 1970 UTC: now, and before the open entry. A transaction keeps
-    // the time of its begin, so this can be earlier than the time of the last entry.
-    private long _contentTimeMs;
-    private long _committedTimeMs;
-
     private WriterStage _stage;
 
     // The open entry, and the interactive transaction whose effects are present. The stage says whether there are any.
@@ -162,6 +157,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
     private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
 
+    /// <summary>No write in the content has a later time than this, in milliseconds since 1970 UTC.</summary>
+    private long ContentTimeMs => _executed.Count > 0 ? _entry.TimeMs : AppliedTimeMs;
+
     /// <summary>Opens a database file, and creates it if necessary. The file is a normal SQLite database.</summary>
     /// <exception cref="StorageFailedException">The file cannot be opened, or is not a database.</exception>
     /// <param name="path">The file. The query history and the cluster's file are recognized by their names.</param>
@@ -206,7 +204,7 @@ internal sealed class DatabaseWriter : IDisposable
         }
 
         Move(WriterStage.Entry);
-        (_previousIndex, _entry, _committedVersion, _committedTimeMs) = (AppliedIndex, entry, _version, _contentTimeMs);
+        (_previousIndex, _entry, _committedVersion) = (AppliedIndex, entry, _version);
         _changeLog.HasChanges = false;
         try
         {
@@ -277,7 +275,7 @@ internal sealed class DatabaseWriter : IDisposable
         if (outcome is WriteOutcome.Succeeded { Effect: var effect })
         {
             _executed.Add(new(command, effect));
-            NoteChange(command);
+            NoteChange();
         }
 
         EndWrite();
@@ -363,7 +361,7 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
-        NoteChange(write.Command);
+        NoteChange();
         EndWrite();
         interruption.ThrowIfCancellationRequested();
 
@@ -490,7 +488,6 @@ internal sealed class DatabaseWriter : IDisposable
         _transaction.Rollback();
         _executed.Clear();
         (_discardedVersion, _version) = (_version == _committedVersion ? _discardedVersion : _version, _committedVersion);
-        _contentTimeMs = _committedTimeMs;
         Move(WriterStage.Idle);
         Cluster?.EndEntry(isCommitted: false);
         _changeLog.Ended(isCommitted: false);
@@ -664,7 +661,6 @@ internal sealed class DatabaseWriter : IDisposable
 
         _transaction.Begin();
         _state.Read();
-        _contentTimeMs = AppliedTimeMs;
         Cluster?.Read();
     }
 
@@ -801,7 +797,7 @@ internal sealed class DatabaseWriter : IDisposable
             transaction
         );
         _statements.BeginTransaction(transaction.Rules.WithoutForeignKeys);
-        return _steps.Resume(transaction, _version, _contentTimeMs, rights, limit);
+        return _steps.Resume(transaction, _version, ContentTimeMs, rights, limit);
     }
 
     /// <summary>Takes the file's write lock again if SQLite has released it, which happens when it rolls back by itself.</summary>
@@ -866,12 +862,7 @@ internal sealed class DatabaseWriter : IDisposable
         (_version, _discardedVersion) = (version, discardedVersion);
     }
 
-    /// <param name="write">The write that has changed the content, or null.</param>
-    private void NoteChange(WriteCommand? write = null)
-    {
-        _version = Interlocked.Increment(ref _lastVersion);
-        _contentTimeMs = Math.Max(_contentTimeMs, write?.Interactive?.TimeMs ?? _entry.TimeMs);
-    }
+    private void NoteChange() => _version = Interlocked.Increment(ref _lastVersion);
 
     private static void RequireValid(EntryContext entry, long previousIndex)
     {

@@ -38,7 +38,7 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
 
     /// <summary>Makes the effects of a transaction present, by executing its earlier statements again.</summary>
     /// <param name="version">The content. If it is new to the transaction, the results are compared with those that the client saw.</param>
-    /// <param name="timeMs">The latest time of a write in it, in milliseconds since 1970 UTC.</param>
+    /// <param name="timeMs">The time of its last entry, in milliseconds since 1970 UTC.</param>
     /// <param name="rights">Has the interruption, and the limit of result bytes for each statement.</param>
     /// <param name="limit">The time limit of that comparison.</param>
     /// <returns>Why that failed, or null.</returns>

@@ -138,7 +138,11 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
                 return new WriteResult.NotDone(failure);
             }
 
-            var command = commit!.Command with { Group = new GroupPlace.First(FirstId, first.Position.Value, _holder) };
+            var command = commit!.Command with
+            {
+                Interactive = first.Content.Context,
+                Group = new GroupPlace.First(FirstId, first.Position.Value, _holder),
+            };
             _submitted.SetResult(await writes.WriteGroupAsync([commit with { Command = command }, .. _successors]));
             return await ResultAsync(0);
         }
@@ -179,7 +183,7 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
             return false;
         }
 
-        // All members have the same time. The leader gives the entry a later one, but members must keep the results that they have seen.
+        // All members have the same time, which the leader also gives their entry.
         var context = new TransactionContext(request.Transaction, first.Content.Context.TimeMs, owner.Runtime.NextRandom());
         (_holder, _count) = (request.Transaction, _count + 1);
         answer.SetResult(

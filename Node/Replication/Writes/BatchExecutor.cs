@@ -64,7 +64,7 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        var context = NewContext();
+        var context = NewContext(TimeOfGroup(candidates));
         try
         {
             Execute(worker, step, candidates, new(batch, applied.Rules, running), context);
@@ -157,15 +157,27 @@ internal sealed class BatchExecutor(
         raft.Propose(term, LogCommandCodec.Encode(command), Open(worker, new(scope, term, _time.GetTimestamp())));
     }
 
+    /// <summary>
+    /// If a batch consists of a group that can be committed, the time of that group; otherwise null. With a later time for their entry, the
+    /// later members and the heir would have to move on to that, and <c>RETURNING created_at</c> would have another result.
+    /// </summary>
+    private long? TimeOfGroup(List<QueuedWrite> candidates) =>
+        candidates[0].Command is { Group: GroupPlace.First first } commit
+        && databases.PositionOf(commit.Lane) == first.Position
+        && candidates.TrueForAll(write => write.Command.LockHolder == first.LockHolder)
+            ? commit.Interactive!.TimeMs
+            : null;
+
     /// <summary>The context in which the writes of a new entry run.</summary>
+    /// <param name="timeMs">Its time, in milliseconds since 1970 UTC; null for now.</param>
     /// <remarks>
     /// Time and seed are part of the entry. If each node used its own, CURRENT_TIMESTAMP and random() would give every replica other rows.
     /// The index is only a guess, which is right unless other lanes write too; the commit corrects it.
     /// </remarks>
-    private EntryContext NewContext() =>
+    private EntryContext NewContext(long? timeMs) =>
         new(
             raft.CommitIndex.Next.Value,
-            clock.Next(databases.LastTimeMs),
+            timeMs ?? clock.Next(databases.LastTimeMs),
             _seeds.Next(),
             disks.Scale(options.Writes.ChangesBytesMax),
             disks.RememberedBytesMax,
