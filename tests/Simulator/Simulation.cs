@@ -782,10 +782,11 @@ internal sealed class Simulation
             await InterruptAsync(interrupted, interrupted.Name);
         }
 
-        if (_cluster.Settings.Replication is { Transactions.CountMax: >= 10, Writes.PendingWritesMax: >= 10 })
+        var hasRoom = _cluster.Settings.Replication is { Transactions.CountMax: >= 10, Writes.PendingWritesMax: >= 10 };
+        for (var part = 0; hasRoom && part < InterruptedGroup.PartCount; part++)
         {
             Announce("Groups of transactions are interrupted.");
-            var groups = new InterruptedGroup(_cluster, () => Leader);
+            var groups = new InterruptedGroup(_cluster, part, () => Leader);
             await InterruptAsync(groups, groups.Name);
         }
 

@@ -13,15 +13,20 @@ namespace DistDb.Tests.Simulator.Workloads;
 /// </summary>
 internal sealed class InterruptedGroup : Workload
 {
+    /// <summary>A database forms no groups for a while after a lost commit, so each trial that loses one needs another database.</summary>
+    public const int PartCount = 3;
+
+    private readonly int _part;
     private readonly Func<SimulatedMachine?> _findLeader;
     private readonly GroupWorkload _links;
 
     /// <param name="cluster">The cluster, which is healthy, has at least three voters, and allows ten transactions and writes.</param>
+    /// <param name="part">Selects the trials; below <see cref="PartCount"/>.</param>
     /// <param name="findLeader">Returns the machine of the current leader, or null.</param>
-    public InterruptedGroup(RandomCluster cluster, Func<SimulatedMachine?> findLeader)
+    public InterruptedGroup(RandomCluster cluster, int part, Func<SimulatedMachine?> findLeader)
         : base(cluster)
     {
-        (_findLeader, Name) = (findLeader, $"links{cluster.NextNumber()}");
+        (_part, _findLeader, Name) = (part, findLeader, $"links{cluster.NextNumber()}");
         _links = new(cluster, Name);
     }
 
@@ -36,22 +41,14 @@ internal sealed class InterruptedGroup : Workload
 
     private static Task HandOverAsync(SimulatedMachine leader) => leader.Node!.Replica.Raft.TransferLeadershipAsync();
 
-    /// <summary>The trial that loses a commit comes last, because the database forms no groups for a while after that.</summary>
     private async Task RunTrialsAsync()
     {
-        Func<SimulatedMachine, SimulatedMachine, Task>[] trials =
-        [
-            MixAsync,
-            IdleAsync,
-            FailOverAsync,
-            Random.Pick<Func<SimulatedMachine, SimulatedMachine, Task>>(
-                RevokeAsync,
-                RevokeAsync,
-                OvertakeAsync,
-                FillDiskAsync,
-                ReuseKeyAsync
-            ),
-        ];
+        Func<SimulatedMachine, SimulatedMachine, Task>[] trials = _part switch
+        {
+            0 => [MixAsync, IdleAsync, RevokeAsync],
+            1 => [FailOverAsync, FailOverAsync, OvertakeAsync],
+            _ => [Random.Next(3) == 0 ? FillDiskAsync : ReuseKeyAsync],
+        };
         foreach (var trial in trials)
         {
             await DelayAsync(0.2);
