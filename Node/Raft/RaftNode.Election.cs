@@ -38,6 +38,7 @@ internal sealed partial class RaftNode
 
     private void StartElection(Term term, bool isTransfer)
     {
+        _isTransferElection = isTransfer;
         Role = Role.Candidate;
         Leader = null;
         Term = term;

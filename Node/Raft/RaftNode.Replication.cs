@@ -5,6 +5,10 @@ internal sealed partial class RaftNode
 {
     private readonly SortedDictionary<NodeId, Progress> _progress = [];
     private NodeId? _transferTarget;
+    private bool _isTransferElection;
+
+    /// <summary>Whether this node leads because the previous leader has transferred its leadership (thesis §3.10).</summary>
+    public bool LeadsByTransfer => Role == Role.Leader && _isTransferElection;
 
     /// <summary>On a leader, the index of the no-op entry of its term; otherwise zero.</summary>
     public LogIndex TermStart { get; private set; }

@@ -9,6 +9,9 @@ namespace DistDb.Node.Replication.Consensus;
 /// <param name="IsTransferring">Whether the leader rejects proposals because it is transferring leadership.</param>
 internal sealed record Leadership(Term Term, NodeId? Leader, Role Role, LogIndex TermStart, bool IsTransferring)
 {
+    /// <inheritdoc cref="RaftNode.LeadsByTransfer"/>
+    public bool LeadsByTransfer { get; init; }
+
     public bool IsLeader => Role == Role.Leader;
 
     /// <summary>Whether this node is the leader of the given term.</summary>

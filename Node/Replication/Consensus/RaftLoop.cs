@@ -689,7 +689,10 @@ internal sealed class RaftLoop : IDisposable
     private void PublishLeadership()
     {
         var known = _leadership;
-        var now = new Leadership(_core.Term, _core.Leader, _core.Role, _core.TermStart, _core.IsTransferring);
+        var now = new Leadership(_core.Term, _core.Leader, _core.Role, _core.TermStart, _core.IsTransferring)
+        {
+            LeadsByTransfer = _core.LeadsByTransfer,
+        };
         if (now == known)
         {
             return;

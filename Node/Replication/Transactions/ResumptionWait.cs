@@ -44,8 +44,8 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
         {
             if (!leadership.Leads(_term))
             {
-                // The previous leader has usually failed, or is stopping.
-                peers.RemoveWhere(peer => peer == _lastLeader);
+                // The previous leader has failed, unless it has handed over. A frozen one still looks connected.
+                peers.RemoveWhere(peer => peer == _lastLeader && !leadership.LeadsByTransfer);
                 _awaited = peers.ToDictionary(peer => peer, _ => new Progress());
                 (_term, _end) = (leadership.IsLeader ? leadership.Term : default, time.DeadlineAfter(_waitMax));
             }
@@ -88,9 +88,17 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
     /// <summary>Ends the wait if it is complete, or has taken too long. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
+        if (!IsWaiting)
+        {
+            return;
+        }
+
+        // A leader that has handed over usually stops right afterwards.
+        HashSet<NodeId> connected = [.. findPeers()];
         lock (_lock)
         {
-            if (_awaited.Count == 0 || !(_end.HasPassed || _awaited.Values.All(node => node.Arrived.Count >= node.AnnouncedCount)))
+            var isComplete = _awaited.All(node => node.Value.Arrived.Count >= node.Value.AnnouncedCount || !connected.Contains(node.Key));
+            if (_awaited.Count == 0 || !(_end.HasPassed || isComplete))
             {
                 return;
             }
