@@ -64,10 +64,12 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         ExecuteAsync(new BoundStatement[] { new("COMMIT", []) }, timeout, cancellation);
 
     /// <summary>Rolls back the transaction, if there is one.</summary>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <param name="ignoresResult">Whether the caller ignores the result, so that it need not wait long for it.</param>
     /// <returns>Null, or an error for a caller that relies on what the transaction has read.</returns>
-    public async Task<DistDbException?> RollbackAsync(CancellationToken cancellation)
+    public async Task<DistDbException?> RollbackAsync(CancellationToken cancellation, bool ignoresResult = false)
     {
-        var timeout = DistDbConnection.ToTimeout(connection.DefaultTimeout);
+        TimeSpan? timeout = ignoresResult ? null : DistDbConnection.ToTimeout(connection.DefaultTimeout);
         var lost = Sql.IsAutocommit ? null : await _transaction!.RollbackAsync(timeout, cancellation).ConfigureAwait(false);
         if (Sql.State != SessionState.Autocommit)
         {

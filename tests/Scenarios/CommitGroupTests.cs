@@ -129,9 +129,10 @@ public sealed class CommitGroupTests
     }
 
     [ScenarioTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Rollback_of_a_libSQL_client_reports_a_lost_row(bool wasCancelled)
+    [InlineData("open")]
+    [InlineData("cancelled")]
+    [InlineData("on another node")]
+    public async Task Rollback_of_a_libSQL_client_reports_a_lost_row(string state)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         using var store = new StreamStore(cluster[1].Transactions.Limits);
@@ -145,14 +146,23 @@ public sealed class CommitGroupTests
         (await begin).Should().BeNull();
         Falsify(cluster, commit => commit.Command.Group is GroupPlace.First);
         Failed(await commit);
-        if (wasCancelled)
+        if (state == "cancelled")
         {
             cluster[1].Transactions.Cancel(cluster[1].Transactions.List().Single().Id).Should().BeTrue();
         }
 
-        (await stream.ExecuteSequenceAsync("ROLLBACK", request))!.Message.Should().Contain("discard what it has read");
+        var signer = new StreamTokenSigner(() =>
+            [
+                [1],
+            ]
+        );
+        var baton = Baton.Read(stream.Suspend().Write(signer, DatabaseName.Main, null), signer, DatabaseName.Main, null);
+        using var other = new HranaStream(cluster[2].CreateHranaBackend(), store, DatabaseName.Main, token: null, baton);
+        var continued = state == "on another node" ? other : stream;
 
-        stream.HasLiveTransaction.Should().BeFalse();
+        (await continued.ExecuteSequenceAsync("ROLLBACK", request))!.Message.Should().Contain("discard what it has read");
+
+        continued.IsAutocommit.Should().BeTrue();
     }
 
     [Scenario]
@@ -342,6 +352,24 @@ public sealed class CommitGroupTests
         Done(await heir.CommitAsync(_limit, default));
         Done(await other);
         await RequireChainAsync(cluster, 4);
+    }
+
+    [Scenario]
+    public async Task Group_of_a_leader_that_hands_over_is_awaited()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        await Task.WhenAll(AppendAsync(cluster[0]), AppendAsync(cluster[0]));
+        var (commit, member) = await FormAsync(cluster[0], Insert("2"));
+        var late = cluster.Network.Hold(letter => letter is { From: 0, Message: TransactionRequest or ForwardedWrite });
+        var waiting = AppendAsync(cluster[1]);
+
+        await cluster[0].Replica.Raft.TransferLeadershipAsync();
+        await Task.Delay(TimeSpan.FromMilliseconds(200), cluster.Time);
+        late.Release();
+
+        Done(await AppendAsync(member));
+        (await Task.WhenAll(commit, waiting)).Should().AllBeOfType<WriteResult.Done>();
+        await RequireChainAsync(cluster, 5);
     }
 
     [Scenario]

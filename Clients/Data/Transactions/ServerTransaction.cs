@@ -116,17 +116,17 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     }
 
     /// <summary>Rolls it back, unless it is lost.</summary>
-    /// <param name="timeout">How long to wait if it has seen rows of commits that are not acknowledged yet.</param>
+    /// <param name="timeout">How long to wait if it has seen rows of commits that are not acknowledged yet; null for briefly.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>Null, or an error if those rows are lost or may be. It is rolled back in both cases.</returns>
-    public async Task<DistDbException?> RollbackAsync(TimeSpan timeout, CancellationToken cancellation)
+    public async Task<DistDbException?> RollbackAsync(TimeSpan? timeout, CancellationToken cancellation)
     {
         if (_loss is not null)
         {
             return null;
         }
 
-        var failure = await SendRollbackAsync(cancellation, _isTentative ? timeout : _rollbackTimeout).ConfigureAwait(false);
+        var failure = await SendRollbackAsync(cancellation, _isTentative ? timeout : null).ConfigureAwait(false);
         return failure is null || !_isTentative
             ? null
             : new(

@@ -12,7 +12,8 @@ namespace DistDb.Node.Api.Hrana;
 /// <code>
 /// 0   transaction: 1 byte
 /// 1   settings: 1 byte
-/// 2   whether rowid, changes and kept have a value: 1 byte each
+/// 2   whether rowid and changes have a value: 1 byte each
+/// 4   flags: 1 byte (1 kept has a value, 2 tentative)
 /// 5   index: 8 bytes
 /// 13  last inserted rowid: 8 bytes
 /// 21  changes: 8 bytes
@@ -34,6 +35,9 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
     /// <summary>The creation of the database that the stream has used; null if it has found none yet.</summary>
     public long? AsOf { get; init; }
 
+    /// <summary>Whether the stream's last transaction has seen rows of its group that may not be committed (ADR 56).</summary>
+    public bool IsTentative { get; init; }
+
     /// <summary>Reads a client's baton.</summary>
     /// <param name="shownToken">The client's token as sent, or null.</param>
     /// <exception cref="HranaException">The baton is not valid for this request.</exception>
@@ -52,10 +56,11 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
                 bytes[2] == 0 ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[13..]),
                 bytes[3] == 0 ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[21..])
             ),
-            bytes[4] == 0 ? null : StreamId.Read(bytes[KeptOffset..])
+            (bytes[4] & 1) == 0 ? null : StreamId.Read(bytes[KeptOffset..])
         )
         {
             AsOf = BinaryPrimitives.ReadInt64LittleEndian(bytes[29..]) is >= 0 and var asOf ? asOf : null,
+            IsTentative = (bytes[4] & 2) != 0,
         };
     }
 
@@ -68,7 +73,7 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
         bytes[1] = (byte)Settings;
         bytes[2] = Convert.ToByte(Counters.LastInsertRowid is not null);
         bytes[3] = Convert.ToByte(Counters.Changes is not null);
-        bytes[4] = Convert.ToByte(Kept is not null);
+        bytes[4] = (byte)((Kept is null ? 0 : 1) | (IsTentative ? 2 : 0));
         BinaryPrimitives.WriteInt64LittleEndian(bytes[5..], Index.Value);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[13..], Counters.LastInsertRowid ?? 0);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[21..], Counters.Changes ?? 0);

@@ -54,8 +54,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
 
-    // The transaction that has ended between two requests. A client that only rolls back must still learn of lost rows that it saw.
-    private Transaction? _expired;
+    // Whether the last transaction has seen uncommitted rows. If it is lost, perhaps with its node, nothing can confirm them any more.
+    private bool _isTentative = baton.IsTentative;
 
     // Why the client's transaction was lost, if it was.
     private Failure _loss = _ended;
@@ -128,6 +128,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         )
         {
             AsOf = AsOf,
+            IsTentative = _isTentative,
         };
         if (isKept)
         {
@@ -560,13 +561,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             case SessionStep.Commit:
                 return await CommitAsync(request);
             case SessionStep.RollBack:
-                NoteUnused(_mayDiffer ? _commitKey : null, failure: null, request);
-                var ended = _transaction ?? _expired;
-                DropTransaction();
-                _session.Ended();
-                return ended is not null && await ended.RollBackAsync(backend.Timeout, request.Cancellation) is { } lost
-                    ? (null, lost)
-                    : Nothing;
+                return await RollBackAsync(request) is { } lost ? (null, lost) : Nothing;
             case SessionStep.Send when _session.IsAutocommit:
                 var alone = await RunAloneAsync(statement, shape, request);
                 _session.Executed(shape);
@@ -614,6 +609,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private async Task<StepOutcome> SendAsync(Statement statement, HranaRequest request)
     {
         var outcome = await _transaction!.RunAsync(statement, backend.Timeout, request.Memory, request.Cancellation);
+        _isTentative = _transaction.IsTentative;
         if (outcome is { IsOver: true, Failure.Code: FailureCode.Constraint })
         {
             // SQLite itself has rolled back the transaction (ON CONFLICT ROLLBACK), so the client is in autocommit mode.
@@ -630,10 +626,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Takes note if the transaction has ended between two requests.</summary>
     private void NoticeLoss()
     {
-        if (_transaction is { Loss: { } loss } expired)
+        if (_transaction?.Loss is { } loss)
         {
             Lose(loss, isReported: false);
-            _expired = expired;
         }
     }
 
@@ -647,7 +642,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private void DropTransaction()
     {
         _transaction?.Dispose();
-        (_transaction, _expired) = (null, null);
+        _transaction = null;
     }
 
     /// <summary>Why this node cannot execute a statement of the stream now; or null.</summary>
@@ -731,7 +726,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, failure);
         }
 
-        (_transaction, _expired) = (transaction, null);
+        (_transaction, _isTentative) = (transaction, false);
         _session.Began(begin);
         return Nothing;
     }
@@ -780,6 +775,19 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         return Nothing;
+    }
+
+    /// <summary>Ends the transaction.</summary>
+    /// <returns>Null, or an error if the client has seen rows that may be lost, and has got no error about its transaction yet.</returns>
+    private async Task<Failure?> RollBackAsync(HranaRequest request)
+    {
+        NoteUnused(_mayDiffer ? _commitKey : null, failure: null, request);
+        var (open, isUnconfirmed) = (_transaction, _isTentative && _session.State == SessionState.Lost);
+        DropTransaction();
+        _session.Ended();
+        return open is not null ? await open.RollBackAsync(backend.Timeout, request.Cancellation)
+            : isUnconfirmed ? TransactionJournal.PredecessorLost
+            : null;
     }
 
     /// <summary>Executes a statement outside of a transaction.</summary>

@@ -155,7 +155,7 @@ internal sealed class Transaction(
     public bool IsOver => _stage is not (Open or Committing);
 
     /// <summary>Whether its results may show rows that are never committed, so that even its rollback can fail.</summary>
-    public bool IsTentative => _predecessors is not null && _stage is Open;
+    public bool IsTentative => _predecessors is not null;
 
     /// <summary>Whether its client has sent nothing for <see cref="TransactionLimits.Idle"/>.</summary>
     internal bool IsIdle => _progress is { IsRunning: false, Since: var since } && owner.Time.GetElapsedTime(since) > owner.Limits.Idle;
