@@ -651,7 +651,10 @@ internal sealed class Simulation
     }
 
     /// <summary>A disk changes a value, and a client or an operator uses that file before any comparison has looked at it.</summary>
-    private async Task ChangeBalanceAsync()
+    private Task ChangeBalanceAsync() => ChangeBalanceAsync(isForGroup: false);
+
+    /// <param name="isForGroup">Whether the changed node should lead, and use its file for a group of transactions.</param>
+    private async Task ChangeBalanceAsync(bool isForGroup)
     {
         if (_cluster.Voters.Count < 3)
         {
@@ -661,12 +664,12 @@ internal sealed class Simulation
 
         Announce("A round with a silently changed value begins.");
         var machine = Random.Pick(_cluster.Voters);
-        var account = new ChangedBalance(_cluster, machine);
+        var account = new ChangedBalance(_cluster, machine, isForGroup);
         await CreateAsync(account.Name, account.Schema);
         await _damage.ChangeAsync(machine, account.Name, ChangedBalance.Change);
         await _nemesis.HealAsync([machine]);
         await _cluster.UntilAsync(() => _cluster.Members.All(member => member.Node is { Readiness.IsReady: true }), "all nodes are ready");
-        for (var count = Random.Pick(0, 5); count > 0 && Leader != machine; count--)
+        for (var count = isForGroup ? 5 : Random.Pick(0, 5); count > 0 && Leader != machine; count--)
         {
             _ = Leader?.Node!.Replica.Raft.TransferLeadershipAsync();
             await _cluster.Loop.DelayAsync(TimeSpan.FromSeconds(0.1));
@@ -788,6 +791,12 @@ internal sealed class Simulation
             Announce("Groups of transactions are interrupted.");
             var groups = new InterruptedGroup(_cluster, part, () => Leader);
             await InterruptAsync(groups, groups.Name);
+        }
+
+        if (hasRoom && Random.Next(2) == 0)
+        {
+            await ChangeBalanceAsync(isForGroup: true);
+            await RecoverAsync();
         }
 
         async Task InterruptAsync(Workload workload, string database)

@@ -13,7 +13,8 @@ namespace DistDb.Tests.Simulator.Workloads;
 /// </summary>
 /// <param name="cluster">The cluster, which has no other faults meanwhile.</param>
 /// <param name="changed">That node.</param>
-internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine changed) : Workload(cluster)
+/// <param name="isForGroup">Whether to use the file for a group of transactions, instead of in a random way.</param>
+internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine changed, bool isForGroup) : Workload(cluster)
 {
     /// <summary>What the disk does.</summary>
     public const string Change = "UPDATE account SET balance = 81";
@@ -36,9 +37,9 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         var isLeader = changed.Node!.Topology.Leader == changed.Node.Id;
         return
         [
-            isLeader && Random.Next(2) == 0
-                ? PayOutAsync()
-                : Random.Pick(CopyAsync, ExportAsync, WriteBackAsync, WriteBackAsync, PayOutAsync)(),
+            isForGroup ? PayInGroupAsync()
+            : isLeader && Random.Next(3) == 0 ? PayOutAsync()
+            : Random.Pick(CopyAsync, ExportAsync, WriteBackAsync, WriteBackAsync, PayOutAsync)(),
         ];
     }
 
@@ -113,9 +114,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
 
     /// <summary>Followers leave out a changed transaction only when the cluster has been upgraded.</summary>
     private Task PayOutAsync() =>
-        changed.Node!.Topology.Protocol < ProtocolVersion.ChangedTransactionsAreLeftOut
-            ? WriteBackAsync()
-            : Random.Pick(DebitAndPayAsync, PayInGroupAsync)();
+        changed.Node!.Topology.Protocol < ProtocolVersion.ChangedTransactionsAreLeftOut ? WriteBackAsync() : DebitAndPayAsync();
 
     private async Task DebitAndPayAsync() =>
         await RunAsync(

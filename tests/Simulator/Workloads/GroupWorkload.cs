@@ -189,7 +189,7 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
 
         if (member.Kind != Kind.Read && step.Failure is null)
         {
-            step = await ExecuteAsync($"{AppendSql(number, row?[1].Integer)} RETURNING time, random()");
+            step = await ExecuteAsync(AppendSql(number, row?[1].Integer) + (row is null ? "" : " RETURNING time, random()"));
         }
 
         if (step.Failure is { } failure)

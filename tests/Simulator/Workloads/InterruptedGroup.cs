@@ -46,7 +46,7 @@ internal sealed class InterruptedGroup : Workload
         Func<SimulatedMachine, SimulatedMachine, Task>[] trials = _part switch
         {
             0 => [MixAsync, IdleAsync, RevokeAsync],
-            1 => [FailOverAsync, FailOverAsync, OvertakeAsync],
+            1 => [FailOverAsync, Random.Next(2) == 0 ? FailOverAsync : HandOverOwnAsync, OvertakeAsync],
             _ => [Random.Next(3) == 0 ? FillDiskAsync : ReuseKeyAsync],
         };
         foreach (var trial in trials)
@@ -109,6 +109,27 @@ internal sealed class InterruptedGroup : Workload
             await DelayAsync(Random.Pick(0, 0.11));
             await HandOverAsync(leader);
             await DelayAsync(0.05);
+        }
+    }
+
+    /// <summary>The leader hands over during its own group, and is then slower than a node whose write waits for the lock.</summary>
+    private async Task HandOverOwnAsync(SimulatedMachine other, SimulatedMachine leader)
+    {
+        Task waiting = Task.CompletedTask;
+        var results = await FormAsync(
+            leader.Process!,
+            [new(Kind.Read), new(Kind.Append), new(Kind.Append), new(Kind.Append) { BeforeEnd = InterruptAsync }]
+        );
+        await waiting;
+        RequireDone(results, "when its node has handed over");
+
+        async Task InterruptAsync()
+        {
+            waiting = _links.AppendAsync(other.Process!);
+            var late = Cluster.Network.Hold(letter => letter.From == leader.Id && letter.Message is TransactionRequest or ForwardedWrite);
+            await HandOverAsync(leader);
+            await DelayAsync(0.2);
+            late.Release();
         }
     }
 
