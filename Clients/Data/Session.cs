@@ -59,6 +59,10 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         Begin(step as SessionStep.Begin ?? throw ErrorOf(step), wanted);
     }
 
+    /// <summary>Sends the beginning of an immediate transaction now, instead of with its first statement, and waits for the lock.</summary>
+    /// <exception cref="DistDbException">It has not begun. The caller must roll back.</exception>
+    public Task TakeWriteLockAsync(TimeSpan timeout, CancellationToken cancellation) => _transaction!.SendAsync([], timeout, cancellation);
+
     /// <inheritdoc cref="ServerTransaction.CommitAsync"/>
     public Task CommitAsync(TimeSpan timeout, CancellationToken cancellation) =>
         ExecuteAsync(new BoundStatement[] { new("COMMIT", []) }, timeout, cancellation);

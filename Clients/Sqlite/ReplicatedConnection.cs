@@ -507,7 +507,12 @@ internal sealed class ReplicatedConnection
     {
         try
         {
-            Query("SELECT 1");
+            ThreadPoolGrowth.Wait(_connection.Session.TakeWriteLockAsync(DistDbConnection.ToTimeout(TimeoutSeconds), Interruption));
+        }
+        catch (OperationCanceledException)
+        {
+            RollBack();
+            throw Interrupted();
         }
         catch (DistDbException)
         {
@@ -515,6 +520,9 @@ internal sealed class ReplicatedConnection
             throw;
         }
     }
+
+    /// <summary>The time limit of a request, including its wait for the write lock; 0 for none.</summary>
+    private int TimeoutSeconds => _connection.DefaultTimeout == 0 ? 0 : Math.Max(_connection.DefaultTimeout, (int)BusyTimeout.TotalSeconds);
 
     private void RollBack() => ThreadPoolGrowth.Wait(_connection.Session.RollbackAsync(CancellationToken.None));
 
@@ -594,10 +602,9 @@ internal sealed class ReplicatedConnection
 
         // A cancelled write or commit would have an unknown outcome. SQLite, too, lets a statement finish if it is interrupted late.
         var mayInterrupt = statement.Control is null && (statement.IsRead || !IsAutocommit);
-        var seconds = _connection.DefaultTimeout == 0 ? 0 : Math.Max(_connection.DefaultTimeout, (int)BusyTimeout.TotalSeconds);
         try
         {
-            var execution = Execution.Begin(_connection, transaction: null, [statement], seconds);
+            var execution = Execution.Begin(_connection, transaction: null, [statement], TimeoutSeconds);
             var cancellation = CancellationTokenSource.CreateLinkedTokenSource(mayInterrupt ? Interruption : CancellationToken.None);
             return ThreadPoolGrowth.Wait(DistDbDataReader.OpenAsync(execution, _connection, CommandBehavior.Default, cancellation));
         }

@@ -156,7 +156,9 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     public DistDbException DescribeLoss() =>
         new(_loss!.Message, _loss.Code, _loss.IsTransient, _loss.Outcome, _loss) { Server = _loss.Server, HttpStatus = _loss.HttpStatus };
 
-    private async Task<IReadOnlyList<StatementResult>> SendAsync(
+    /// <summary>Sends some statements in one request. The first request begins the transaction, and needs no statement.</summary>
+    /// <inheritdoc cref="RunAsync" path="/exception"/>
+    public async Task<IReadOnlyList<StatementResult>> SendAsync(
         IReadOnlyList<BoundStatement> statements,
         TimeSpan timeout,
         CancellationToken cancellation
