@@ -54,7 +54,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
 
-    // Whether the last transaction has seen uncommitted rows. If it is lost, perhaps with its node, nothing can confirm them any more.
+    // Whether the last transaction has seen uncommitted rows. If it is lost, perhaps with its node, they can no longer be confirmed.
     private bool _isTentative = baton.IsTentative;
 
     // Why the client's transaction was lost, if it was.

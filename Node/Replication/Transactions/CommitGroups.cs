@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -29,8 +28,8 @@ internal sealed class CommitGroups(
     /// <summary>How long the leader expects more contention. All members of a group begin again at once, when nothing waits.</summary>
     private static readonly TimeSpan _contentionMemory = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<string, Deadline> _pausedUntil = [];
-    private readonly ConcurrentDictionary<string, Deadline> _contendedUntil = [];
+    private readonly ExpiringNames _paused = new(runtime.Time);
+    private readonly ExpiringNames _contended = new(runtime.Time);
 
     /// <inheritdoc cref="NodeRuntime"/>
     public NodeRuntime Runtime => runtime;
@@ -51,10 +50,10 @@ internal sealed class CommitGroups(
 
         if (queue.LoadOf(database).HasTransactions)
         {
-            _contendedUntil[database] = runtime.Time.DeadlineAfter(_contentionMemory);
+            _contended.Add(database, _contentionMemory);
         }
 
-        return Lasts(_contendedUntil, database);
+        return _contended.Contains(database);
     }
 
     /// <summary>Begins a group at the commit of a transaction, if another one waits for its lock.</summary>
@@ -98,15 +97,12 @@ internal sealed class CommitGroups(
     }
 
     /// <summary>A commit has failed on which other members depended.</summary>
-    public void Pause(string database) => _pausedUntil[database] = runtime.Time.DeadlineAfter(_pause);
-
-    private static bool Lasts(ConcurrentDictionary<string, Deadline> ends, string database) =>
-        ends.TryGetValue(database, out var end) && !(end.HasPassed && ends.TryRemove(database, out _));
+    public void Pause(string database) => _paused.Add(database, _pause);
 
     /// <summary>While a group holds its first commit back, the leader still counts the time limits of that transaction.</summary>
     private bool MayWaitForGroup(TransactionStart start) =>
         limits.Idle >= 4 * PassingTime && limits.DurationOf(start.DurationMs) >= 4 * PassingTime;
 
     private bool IsOn(string database) =>
-        PassingTime > TimeSpan.Zero && applied.Rules.Protocol >= ProtocolVersion.CommitGroups && !Lasts(_pausedUntil, database);
+        PassingTime > TimeSpan.Zero && applied.Rules.Protocol >= ProtocolVersion.CommitGroups && !_paused.Contains(database);
 }

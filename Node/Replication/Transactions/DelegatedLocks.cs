@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
@@ -51,7 +50,7 @@ internal sealed class DelegatedLocks(
     /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
 
-    private readonly ConcurrentDictionary<string, Deadline> _paused = [];
+    private readonly ExpiringNames _paused = new(runtime.Time);
 
     // Guards what waits for the lanes: requests, and the databases whose savepoint is no longer needed.
     private readonly Lock _lock = new();
@@ -66,7 +65,7 @@ internal sealed class DelegatedLocks(
         && (statement is null || IsAboutRows(statement.Sql))
         && databases.RefusalToWrite(start.Database) is null
         && health.IsTrusted(start.Database)
-        && !IsPaused(start.Database)
+        && !_paused.Contains(start.Database)
         && (leader != self || groups.IsContended(start.Database));
 
     /// <summary>Accepts a delegated lock. The caller must <see cref="End"/> it.</summary>
@@ -105,7 +104,7 @@ internal sealed class DelegatedLocks(
         cancellationToken.ThrowIfCancellationRequested();
         if (position.AppliedOf(database) < delegated.Position)
         {
-            _paused.TryAdd(database, runtime.Time.DeadlineAfter(_latePause));
+            _paused.Add(database, _latePause);
             return null;
         }
 
@@ -135,7 +134,7 @@ internal sealed class DelegatedLocks(
         catch (TimeoutException)
         {
             // The lane may wait for a snapshot, a vote or the disk.
-            _paused.TryAdd(database, runtime.Time.DeadlineAfter(_latePause));
+            _paused.Add(database, _latePause);
             return null;
         }
     }
@@ -168,7 +167,7 @@ internal sealed class DelegatedLocks(
     /// <summary>The leader has found another result than this node gave a client. Either file may be the wrong one.</summary>
     public void OnDifference(string database)
     {
-        _paused[database] = runtime.Time.DeadlineAfter(_pause);
+        _paused.Add(database, _pause);
         repair.Contradict(database, position.Dispatched);
     }
 
@@ -224,9 +223,6 @@ internal sealed class DelegatedLocks(
         && databases.PositionOf(database) == call.Lock.Position.Value
         && raft.Leadership.Term == call.Request.Term
         && health.IsTrusted(database);
-
-    private bool IsPaused(string database) =>
-        _paused.TryGetValue(database, out var end) && !(end.HasPassed && _paused.TryRemove(database, out _));
 
     private void Abandon(DelegatedLock delegated)
     {

@@ -702,13 +702,7 @@ internal sealed class Transaction(
         // The leader compares the results, executes the statements again, and also records their changes.
         var commit = new GroupedCommit(command, limit + (options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero));
         var result = await (
-            TryCommitAsMember(commit, cancellationToken)
-            // Other clients depend on the commit of a group, so this one cannot cancel it.
-            ?? (_place is WithDelegatedLock(_, var term, _, var held) ? groups.TryBegin(held, term, commit) : null)?.CommitAsync(
-                writes,
-                () => PrepareAsync(commit, CancellationToken.None)
-            )
-            ?? CommitAloneAsync(commit, cancellationToken)
+            TryCommitAsMember(commit, cancellationToken) ?? TryCommitAsFirst(commit) ?? CommitAloneAsync(commit, cancellationToken)
         );
         var place = _place;
         Relocate(place.WithoutResources(), from: place);
@@ -720,6 +714,13 @@ internal sealed class Transaction(
             ? new WriteResult.NotDone(error with { Detail = $"{error.Detail} {Advice}" })
             : result;
     }
+
+    /// <summary>Passes the write lock on, and commits with those that take it. They depend on this, so it cannot be cancelled.</summary>
+    /// <returns>Null if no other transaction takes the lock.</returns>
+    private Task<WriteResult>? TryCommitAsFirst(GroupedCommit commit) =>
+        _place is WithDelegatedLock(_, var term, _, var held) && groups.TryBegin(held, term, commit) is { } group
+            ? group.CommitAsync(writes, () => PrepareAsync(commit, CancellationToken.None))
+            : null;
 
     /// <summary>Commits a transaction that has got the write lock from another one of this node.</summary>
     /// <returns>Null if it has not, or if it has been resumed at the leader and must commit there.</returns>
