@@ -102,7 +102,8 @@ mutate resumed-work-not-compared Database/Writes/TransactionSteps.cs '!seen.Matc
 mutate resumed-with-new-seed $transactions/LeaderTransactions.cs 'resumption?.Point.Context ?? new(' 'new TransactionContext('
 mutate resumed-without-last-statement $transactions/TransactionHistory.cs '[.. _seen]' '[.. _seen.SkipLast(1)]'
 mutate resumption-not-awaited $transactions/ResumptionWait.cs 'return _awaited.Count > 0;' 'return false;'
-mutate commit-not-resumed $transactions/Transaction.cs 'IsOver || _history is null ||' '_stage is not Open || _history is null ||'
+mutate commit-not-resumed $transactions/Transaction.cs '|| _place is not OnLeader current' \
+  '|| _stage is not Open || _place is not OnLeader current'
 mutate resumed-commit-keeps-lock $transactions/Transaction.cs ' || leader.Resumed is not null' ''
 mutate resumed-after-restore $transactions/TransactionExecutor.cs '&& databases.MayBeReplacedAfter(' \
   '&& false && databases.MayBeReplacedAfter('
