@@ -130,7 +130,7 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
         {
             // The open member must not delay the others for long, because its client may even be waiting for one of their commits.
             var left = (2 * owner.PassingTime) - first.Age;
-            await _closed.Task.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, owner.Runtime.Time).SuppressThrowing();
+            await _closed.Task.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, owner.Runtime.Time, default).SuppressThrowing();
             Close();
             var (commit, failure) = await prepare();
             if (failure is not null)
