@@ -29,8 +29,18 @@ internal sealed class Shops(ProcessCluster cluster) : IDisposable
 
     public void Write(string file, string text) => File.WriteAllText(Path.Combine(Folder, file), text);
 
-    public Task CreateAsync(params IEnumerable<string> names) =>
-        Task.WhenAll(names.Select(async name => (await cluster.Master.ExecAsync($"CREATE DATABASE {this[name]}")).IsOk.Should().BeTrue()));
+    /// <summary>
+    /// Creates databases, a few at a time. The leader creates one after the other, so on a slow disk the last of hundreds of requests would
+    /// reach its time limit in the queue.
+    /// </summary>
+    public async Task CreateAsync(params IEnumerable<string> names)
+    {
+        foreach (var some in names.Chunk(8))
+        {
+            var answers = await Task.WhenAll(some.Select(name => cluster.Master.ExecAsync($"CREATE DATABASE {this[name]}")));
+            answers.Should().OnlyContain(answer => answer.IsOk);
+        }
+    }
 
     public async Task DropAsync(string name) => (await cluster.Master.ExecAsync($"DROP DATABASE {this[name]}")).IsOk.Should().BeTrue();
 
