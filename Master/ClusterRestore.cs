@@ -11,8 +11,7 @@ namespace DistDb.Master;
 
 /// <summary>
 /// Restores a backup into a new cluster (docs/adr/0028). Runs on every node until the cluster has its data, but only the master acts. A
-/// failure is logged, and the restore starts again from the beginning. If it affects only one database other than <c>main</c>, the cluster
-/// starts without that one.
+/// failure is logged, and the restore starts again from the beginning. If it affects only some databases, the cluster starts without them.
 /// </summary>
 /// <param name="options">The backup and the point in time.</param>
 /// <param name="archive">The node's log archive, which also contains the old cluster's log; null for none.</param>
@@ -90,18 +89,22 @@ internal sealed partial class ClusterRestore(
 
     private async Task<string?> RestoreAsync(string folder, CancellationToken cancellationToken)
     {
-        var source = await BackupSource.FindAsync(options.Source, Target, cancellationToken);
-        if (Target.Index is not null && source.Location != options.Source)
-        {
-            return "The backups may belong to several clusters, so the entry in --at is ambiguous. "
-                + $"Use a time, or name a file, such as {source.Location}.";
-        }
-
+        var startedMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        var selector = new TimelineSelector(options.Timeline, own: null, ListArchives(), options.Keys, folder);
+        var source = await selector.FindBackupAsync(options.Source, Target, cancellationToken);
         LogRestoring(source.Location);
         var extracted = await source.ExtractAsync(folder, only: null, withTokens: true, options.Keys, cancellationToken);
-        var report = await RollForwardAsync(extracted, cancellationToken);
+        if (extracted.TokensDamage is { } damage && directory.Current is not { All.Count: > 0 })
+        {
+            // A cluster without tokens would let every local user and every proxy read the restored data.
+            return source.DescribeFailure(
+                $"Its tokens are damaged. {damage} To restore the databases without them, give the nodes a new first token (DISTDB_TOKEN)."
+            );
+        }
+
+        var report = await RollForwardAsync(extracted, selector, cancellationToken);
         var failures = report.Failures.ToList();
-        foreach (var warning in report.Warnings)
+        foreach (var warning in selector.Warnings.Concat(report.Warnings))
         {
             LogArchiveWarning(warning);
         }
@@ -121,24 +124,47 @@ internal sealed partial class ClusterRestore(
             warnings.ForEach(warning => LogWarning(backup.Database, warning));
         }
 
-        // Clients get an error for a missing database. But main always exists, and an empty one would look like lost data.
-        if (failures.Find(f => f.Database == DatabaseName.Main.Value).Reason is { } reason)
+        // Clients get an error for a missing database. But main always exists, so it becomes empty and read-only instead.
+        var main = DatabaseName.Main.Value;
+        if (!backups.Exists(backup => backup.Database == main) && !failures.Exists(f => f.Database == main))
         {
-            return source.DescribeFailure($"Database \"{DatabaseName.Main}\": {reason}");
+            failures.Add((main, "The backup does not contain it"));
         }
 
-        failures.ForEach(f => LogOmitted(f.Database, f.Reason.TrimEnd('.'), source.Location));
+        var mainFailure = failures.Find(f => f.Database == main).Reason;
+        if (mainFailure is not null && backups is [])
+        {
+            return source.DescribeFailure($"Database \"{main}\": {mainFailure}");
+        }
+
+        if (mainFailure is not null)
+        {
+            var empty = DatabaseFile.PathIn(folder, main);
+            DatabaseFile.Delete(empty);
+            BackupFile.Write(empty + ".empty", empty, report.Point, local.Extensions, cancellationToken);
+            if (ImportedFile.Prepare(empty, foreignKeys: true, local.Extensions, [], cancellationToken) is { } refusal)
+            {
+                return refusal.Detail;
+            }
+
+            backups.Add(report.Point);
+        }
+
+        failures.ForEach(f => LogOmitted(f.Database, f.Reason.TrimEnd('.')));
         var tokens = TokenFile.Read(folder);
-        if (await loader.LoadClusterAsync(backups, folder, tokens ?? TokenSet.Empty, cancellationToken) is { } failure)
+        var id = topology.ClusterId;
+        var timeline = report.Point.Timeline?.BranchAt(id, report.Point.Index, startedMs, sharesLog: false) ?? new(id);
+        var lineage = new SetTimelineOperation(timeline, Replaces: id) { LacksMain = mainFailure is not null };
+        if (await loader.LoadClusterAsync(backups, folder, tokens ?? TokenSet.Empty, lineage, cancellationToken) is { } failure)
         {
             return failure.Detail;
         }
 
         var point = PointInTime.Describe(backups.Max(backup => backup.Index), backups.Max(backup => backup.TimeMs));
-        LogRestored(backups.Count, point);
+        LogRestored(backups.Count - (mainFailure is null ? 0 : 1), point, report.Point.Timeline?.ShortId, timeline.ShortId);
         if (tokens is null)
         {
-            LogNoTokens();
+            LogNoTokens(extracted.TokensDamage ?? "The backup is from an earlier version.");
         }
         else if (tokens.All.Count > 0)
         {
@@ -152,16 +178,27 @@ internal sealed partial class ClusterRestore(
         return null;
     }
 
-    private async Task<PointInTimeReport> RollForwardAsync(ExtractedBackup backup, CancellationToken cancellationToken)
+    /// <summary>The node's archive, unless it is a folder that does not exist yet.</summary>
+    private string[] ListArchives() =>
+        archive is null || (archive.Location is null && !Directory.Exists(archive.Folder)) ? [] : [archive.Target];
+
+    private async Task<PointInTimeReport> RollForwardAsync(
+        ExtractedBackup backup,
+        TimelineSelector selector,
+        CancellationToken cancellationToken
+    )
     {
         var main = backup.Point;
         if (archive is null || (Target.Index == main.Index && !backup.HasGaps))
         {
+            selector.RequireNamed(main);
             return backup.ReportUnchanged();
         }
 
+        var target = selector.Follow(main, Target, cancellationToken);
         using var files = new ArchiveFiles(archive);
-        if (await files.ListAsync(main.ClusterId ?? Guid.Empty, cancellationToken) is [])
+        var timelines = (target.Timeline?.LogOf(main.TimelineId ?? Guid.Empty) ?? []).Select(part => part.Timeline.Id).ToHashSet();
+        if (await files.ListAsync(timelines.Contains, cancellationToken) is [])
         {
             return Target.Index == main.Index
                 ? backup.ReportUnchanged()
@@ -171,7 +208,7 @@ internal sealed partial class ClusterRestore(
                 );
         }
 
-        return backup.RollForward([archive.Target], Target, local.Extensions, options.Keys, progress: null, cancellationToken);
+        return backup.RollForward([archive.Target], target, local.Extensions, options.Keys, progress: null, cancellationToken);
     }
 
     private static BackupDescription Describe(string path) =>
@@ -182,8 +219,12 @@ internal sealed partial class ClusterRestore(
     [LoggerMessage(EventId = 810, Level = LogLevel.Information, Message = "Restoring {Backup} into the new cluster.")]
     private partial void LogRestoring(string backup);
 
-    [LoggerMessage(EventId = 811, Level = LogLevel.Information, Message = "Restored {Count} databases as of {Point}.")]
-    private partial void LogRestored(int count, string point);
+    [LoggerMessage(
+        EventId = 811,
+        Level = LogLevel.Information,
+        Message = "Restored {Count} databases as of {Point}, from the timeline {Parent}. The cluster continues on the timeline {Timeline}."
+    )]
+    private partial void LogRestored(int count, string point, string? parent, string timeline);
 
     [LoggerMessage(
         EventId = 812,
@@ -198,15 +239,17 @@ internal sealed partial class ClusterRestore(
     [LoggerMessage(EventId = 814, Level = LogLevel.Warning, Message = "Check the restored database {Database}. {Warning}")]
     private partial void LogWarning(string database, string warning);
 
-    [LoggerMessage(EventId = 815, Level = LogLevel.Warning, Message = "Check the log archive. {Warning}")]
+    [LoggerMessage(EventId = 815, Level = LogLevel.Warning, Message = "Check the backups and the log archive. {Warning}")]
     private partial void LogArchiveWarning(string warning);
 
     [LoggerMessage(
         EventId = 816,
         Level = LogLevel.Error,
-        Message = "The database {Database} was not restored: {Reason}. The cluster starts without it; use distdb restore with {Backup}."
+        Message = "The database {Database} was not restored: {Reason}. The cluster starts without it. Add it with distdb "
+            + "restore from a backup in which it is intact; distdb backup --check shows which. Do so soon, because the old cluster's "
+            + "backups begin to expire after a day."
     )]
-    private partial void LogOmitted(string database, string reason, string backup);
+    private partial void LogOmitted(string database, string reason);
 
     [LoggerMessage(
         EventId = 817,
@@ -219,9 +262,9 @@ internal sealed partial class ClusterRestore(
     [LoggerMessage(
         EventId = 818,
         Level = LogLevel.Warning,
-        Message = "The backup is from an earlier version, and has no tokens. Create the tokens of the applications again."
+        Message = "No tokens were restored. {Reason} Create the tokens of the applications again."
     )]
-    private partial void LogNoTokens();
+    private partial void LogNoTokens(string reason);
 
     [LoggerMessage(
         EventId = 819,

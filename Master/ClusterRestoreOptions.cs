@@ -7,4 +7,8 @@ namespace DistDb.Master;
 /// <param name="Source">A backup of all databases or a folder with scheduled backups, which may be in an object store.</param>
 /// <param name="Target">The point to restore, which requires an archive; null for the latest one, with or without an archive.</param>
 /// <param name="Keys">The keys for an encrypted backup and archive, or null.</param>
-internal sealed record ClusterRestoreOptions(string Source, PointInTimeTarget? Target, BackupKeys? Keys);
+internal sealed record ClusterRestoreOptions(string Source, PointInTimeTarget? Target, BackupKeys? Keys)
+{
+    /// <summary>The short id of the timeline to restore; null if the backups have only one history.</summary>
+    public string? Timeline { get; init; }
+}

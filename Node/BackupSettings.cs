@@ -22,6 +22,7 @@ internal sealed record BackupSettings(
     bool ArchivePrune,
     string RestoreFrom,
     PointInTimeTarget? At,
+    string Timeline,
     BackupKeys? Keys,
     Func<string, string> NameOf
 )
@@ -77,9 +78,17 @@ internal sealed record BackupSettings(
             throw new SettingsException($"{NameOf("--at")} requires {NameOf("--restore-from")} and {NameOf("--archive")}.");
         }
 
+        if (Timeline is not "" && RestoreFrom is "")
+        {
+            throw new SettingsException($"{NameOf("--timeline")} requires {NameOf("--restore-from")}.");
+        }
+
         return RestoreFrom is ""
             ? null
-            : new(File.Exists(RestoreFrom) ? Path.GetFullPath(RestoreFrom) : CheckFolder(NameOf("--restore-from"), RestoreFrom), At, Keys);
+            : new(File.Exists(RestoreFrom) ? Path.GetFullPath(RestoreFrom) : CheckFolder(NameOf("--restore-from"), RestoreFrom), At, Keys)
+            {
+                Timeline = Timeline is "" ? null : TimelineSelector.Parse(Timeline, NameOf("--timeline")),
+            };
     }
 
     /// <summary>Returns the full path of a folder, which may not exist yet, or a location in an object store.</summary>

@@ -178,7 +178,9 @@ internal static class NodeServices
             provider.GetRequiredService<RequestTimeouts>(),
             provider.GetRequiredService<LocalDatabases>(),
             provider.GetRequiredService<ReadBarrier>(),
-            provider.GetRequiredService<NodeMonitor>()
+            provider.GetRequiredService<NodeMonitor>(),
+            provider.GetRequiredService<ClusterNode>().Timelines,
+            objects => provider.GetService<BackupSchedule>()?.Suspect(objects)
         ));
         services.AddCors();
         services.AddSingleton<DatabaseCatalog>();
@@ -279,8 +281,12 @@ internal static class NodeServices
         return new(
             options,
             target,
-            new(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path),
-            () => node.Topology.ClusterId,
+            new(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path)
+            {
+                // A node that is catching up may know only an old membership, or none.
+                IsMember = id => !node.Readiness.IsReady || node.Topology.Membership.Find(new(id)) is not null,
+            },
+            node.Timelines,
             () => node.Readiness is { IsReady: true, HasBestFiles: true },
             token => node.Backups.PinAsync(name: null, isStrong: true, token),
             node.TransferFolder.Path,
@@ -289,13 +295,15 @@ internal static class NodeServices
         )
         {
             AwaitsRestore = () => node.Readiness.AwaitsRestore,
+            LacksMain = () => node.Timelines.LacksMain,
+            IsCheckingArchive = () => node.IsCheckingArchive,
             PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null,
         };
 
-        async Task PruneAsync(long index, CancellationToken cancellationToken)
+        async Task PruneAsync(Guid timeline, long index, CancellationToken cancellationToken)
         {
             using var files = new ArchiveFiles(archive);
-            await files.DeleteBeforeAsync(node.Topology.ClusterId, index, cancellationToken);
+            await files.DeleteBeforeAsync(timeline, index, cancellationToken);
         }
     }
 }

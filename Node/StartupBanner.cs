@@ -83,7 +83,8 @@ internal static partial class StartupBanner
 
         if (restore is not null)
         {
-            yield return $"restore     from {restore.Source}{(restore.Target is { } at ? $" to {at}" : "")}, if the cluster is new";
+            yield return $"restore     from {restore.Source}{(restore.Timeline is { } id ? $" on timeline {id}" : "")}"
+                + $"{(restore.Target is { } at ? $" to {at}" : "")}, if the cluster is new";
         }
     }
 

@@ -150,6 +150,12 @@ public sealed class DistDbOptions
     public DateTimeOffset? RestoreAt { get; set; }
 
     /// <summary>
+    /// The timeline to restore with <see cref="RestoreFrom"/>: the eight hexadecimal digits in the names of its backups. It is needed only
+    /// if the backups have several branches, such as those of a staging cluster. Default: the only branch.
+    /// </summary>
+    public string? RestoreTimeline { get; set; }
+
+    /// <summary>
     /// Whether this is a single, empty node for a test. It opens no port, and its data is deleted when it is disposed. Only the timeouts,
     /// <see cref="Settings"/> and <see cref="Extensions"/> apply, so it never touches the application's cluster, files or backups.
     /// Default: false.

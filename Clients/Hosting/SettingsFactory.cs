@@ -113,6 +113,7 @@ internal static class SettingsFactory
             options.ArchivePrune,
             options.RestoreFrom ?? "",
             options.RestoreAt is { } time ? PointInTimeTarget.At(time) : null,
+            options.RestoreTimeline ?? "",
             options.BackupKeyFile is { Length: > 0 } keyFile ? BackupKeys.Read(keyFile, options.AllowUnencrypted) : null,
             PropertyOf
         );
@@ -195,6 +196,7 @@ internal static class SettingsFactory
             "--timeout" => nameof(DistDbOptions.RequestTimeout),
             "--max-outbox" => nameof(DistDbOptions.MaxOutboxBytes),
             "--at" => nameof(DistDbOptions.RestoreAt),
+            "--timeline" => nameof(DistDbOptions.RestoreTimeline),
             _ => string.Concat(option.Split('-', StringSplitOptions.RemoveEmptyEntries).Select(w => char.ToUpperInvariant(w[0]) + w[1..])),
         };
 

@@ -32,10 +32,10 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
     public override ObjectUpload BeginUpload(string name, long bytesExpected, TimeSpan outageMax) =>
         new S3Upload(this, name, bytesExpected, outageMax);
 
-    public override async Task<List<string>> ListAsync(string start, CancellationToken cancellationToken)
+    public override async Task<List<(string Name, long? Bytes)>> ListWithSizesAsync(string start, CancellationToken cancellationToken)
     {
         var folder = Location.KeyOf("");
-        List<string> names = [];
+        List<(string, long?)> found = [];
         HashSet<string?> pages = [];
         string? next = null;
         do
@@ -62,10 +62,10 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
                 throw new ObjectStoreException($"{Location}: the store sent an invalid list of objects", isTransient: true);
             }
 
-            names.AddRange(objects.Select(o => o.Key[folder.Length..]).Where(n => n.Length > 0));
+            found.AddRange(objects.Where(o => o.Key.Length > folder.Length).Select(o => (o.Key[folder.Length..], o.Size)));
         } while (next is not null);
 
-        return names;
+        return found;
     }
 
     public override async Task<ObjectDescription?> FindAsync(string name, CancellationToken cancellationToken)

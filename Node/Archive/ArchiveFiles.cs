@@ -10,22 +10,22 @@ internal sealed class ArchiveFiles(LogArchiveOptions options) : IDisposable
 {
     private readonly ObjectStore? _store = options.Location is { } location ? ObjectStore.Open(location, TimeProvider.System) : null;
 
-    /// <summary>The segments of a cluster, in no particular order.</summary>
-    public async Task<IReadOnlyList<ArchiveSegment>> ListAsync(Guid clusterId, CancellationToken cancellationToken)
+    /// <summary>The segments of some timelines, in no particular order.</summary>
+    public async Task<IReadOnlyList<ArchiveSegment>> ListAsync(Func<Guid, bool> includes, CancellationToken cancellationToken)
     {
         var all =
             _store is not null ? ArchiveSegment.Find(await _store.ListAsync(ArchiveSegment.NameStart, cancellationToken))
             : Directory.Exists(options.Folder) ? ArchiveSegment.List(options.Folder)
             : [];
-        return [.. all.Where(s => s.ClusterId == clusterId)];
+        return [.. all.Where(s => includes(s.TimelineId))];
     }
 
     /// <summary>
-    /// Deletes the segments of a cluster that end before an entry. Each node's newest segment stays, because the node continues after it.
+    /// Deletes the segments of a timeline that end before an entry. Each node's newest segment stays, because the node continues after it.
     /// </summary>
-    public async Task DeleteBeforeAsync(Guid clusterId, long index, CancellationToken cancellationToken)
+    public async Task DeleteBeforeAsync(Guid timelineId, long index, CancellationToken cancellationToken)
     {
-        var segments = await ListAsync(clusterId, cancellationToken);
+        var segments = await ListAsync(id => id == timelineId, cancellationToken);
         var older = segments.GroupBy(s => s.Node).SelectMany(own => own.OrderBy(s => s.Last).SkipLast(1));
         foreach (var segment in older.Where(s => s.Last.Value < index))
         {

@@ -23,8 +23,21 @@ internal sealed class ArchivePlan
     /// <summary>Why the entries before the backup cannot be read; null if they can, or are not needed.</summary>
     private PointInTimeException? _earlierFailure;
 
-    private ArchivePlan(BackupDescription backup, Func<string, bool> includes, EntrySpool spool) =>
-        (Index, TimeMs, _includes, _spool) = (backup.Index, backup.TimeMs, includes, spool);
+    private ArchivePlan(BackupDescription backup, Timeline timeline, Func<string, bool> includes, EntrySpool spool) =>
+        (Index, TimeMs, LastWrite, Timeline, _includes, _spool) = (
+            backup.Index,
+            backup.TimeMs,
+            backup.LastWrite,
+            timeline,
+            includes,
+            spool
+        );
+
+    /// <summary>The newest timeline of the log.</summary>
+    public Timeline Timeline { get; }
+
+    /// <summary>The <see cref="Archive.LastWrite"/> at <see cref="Index"/>; null if unknown.</summary>
+    public long? LastWrite { get; private set; }
 
     /// <summary>The last entry to replay.</summary>
     public long Index { get; private set; }
@@ -32,8 +45,8 @@ internal sealed class ArchivePlan
     /// <summary>The time of that entry, in milliseconds since 1970 UTC.</summary>
     public long TimeMs { get; private set; }
 
-    /// <summary>The databases that were created or loaded in between, and whether the first such entry enabled foreign keys.</summary>
-    public Dictionary<string, bool> Added { get; } = [];
+    /// <summary>The databases that were created or loaded in between, as the first such entry describes a new one.</summary>
+    public Dictionary<string, (bool ForeignKeys, DatabaseOrigin Origin)> Added { get; } = [];
 
     /// <summary>The databases that were dropped in between, and not created again.</summary>
     public HashSet<string> Dropped { get; } = [];
@@ -57,10 +70,10 @@ internal sealed class ArchivePlan
         CancellationToken cancellationToken
     )
     {
-        var plan = new ArchivePlan(backup, includes, spool) { Tokens = tokens };
+        var plan = new ArchivePlan(backup, log.Head.Timeline, includes, spool) { Tokens = tokens };
         if (target.Index != backup.Index && !plan.TryReach(log, target, cancellationToken))
         {
-            RequireEnd(log, backup, plan.Index, plan.TimeMs, target);
+            RequireEnd(log, plan.Index, plan.TimeMs, target);
         }
 
         // Only entries with writes have a time. Without one, the target may be any time before the cluster existed.
@@ -74,6 +87,15 @@ internal sealed class ArchivePlan
         plan.ReadEarlierUploads(log, backup, cancellationToken);
         return plan;
     }
+
+    /// <summary>Describes a backup as of the last entry.</summary>
+    public BackupDescription Describe(BackupDescription backup) =>
+        backup.On(Timeline.At(Index)) with
+        {
+            Index = Index,
+            TimeMs = TimeMs,
+            LastWrite = LastWrite,
+        };
 
     /// <summary>The staging databases of the files that were loaded into a database.</summary>
     public IReadOnlySet<string> StagingOf(string database) => _loads.GetValueOrDefault(database) ?? [];
@@ -90,11 +112,16 @@ internal sealed class ArchivePlan
     public static WriteBatch? BatchOf(Raft.Entry entry) =>
         entry.Kind == Raft.EntryKind.Command ? LogCommandCodec.Decode(entry.Data.Span) as WriteBatch : null;
 
+    /// <summary>The time of an entry's writes, in milliseconds since 1970 UTC; null if it contains none.</summary>
+    public static long? TimeOf(Raft.Entry entry) => entry.Kind == Raft.EntryKind.Command ? LogCommandCodec.TimeOf(entry.Data.Span) : null;
+
     /// <summary>Reads the entries up to the target. False if the archive ends first.</summary>
     private bool TryReach(ArchivedLog log, PointInTimeTarget target, CancellationToken cancellationToken)
     {
-        foreach (var archived in log.Read(new(Index + 1)))
+        using var entries = log.Read(new(Index + 1), LastWrite).GetEnumerator();
+        while (!(target.IsLast && Index >= log.Head.LastIndex) && entries.MoveNext())
         {
+            var archived = entries.Current;
             cancellationToken.ThrowIfCancellationRequested();
             var batch = BatchOf(archived.Entry);
             if (batch?.TimeMs > target.TimeMs)
@@ -102,6 +129,15 @@ internal sealed class ArchivePlan
                 return true;
             }
 
+            if (Index >= log.Head.LastIndex)
+            {
+                throw new PointInTimeException(
+                    $"The timeline {target.Timeline} contains the timeline {Timeline} only up to {PointInTime.Describe(Index, TimeMs)}, "
+                        + $"from which it was restored. For the later writes of that timeline, add --timeline {Timeline}."
+                );
+            }
+
+            LastWrite = Archive.LastWrite.Of(archived.Entry) ?? LastWrite;
             (Index, TimeMs) = (archived.Entry.Index.Value, Math.Max(batch?.TimeMs ?? 0, TimeMs));
             foreach (var write in batch?.Writes ?? [])
             {
@@ -117,7 +153,7 @@ internal sealed class ArchivePlan
             }
         }
 
-        return false;
+        return target.IsLast && Index >= log.Head.LastIndex;
     }
 
     /// <summary>Reads the first pieces of the files that were being uploaded when the backup was created.</summary>
@@ -147,20 +183,20 @@ internal sealed class ArchivePlan
                 _newStaging.Add(name);
                 break;
             case CreateDatabaseOperation create:
-                Add(create.Name, create.ForeignKeys);
+                Add(create.Name, create.ForeignKeys, origin: null);
                 break;
             case DropDatabaseOperation drop:
                 Dropped.Add(drop.Name);
                 break;
             case LoadDatabaseOperation load:
-                Add(load.Name, load.ForeignKeys);
+                Add(load.Name, load.ForeignKeys, load.Origin);
                 (_loads.GetValueOrDefault(load.Name) ?? (_loads[load.Name] = [])).Add(load.Staging);
                 break;
         }
 
-        void Add(string name, bool foreignKeys)
+        void Add(string name, bool foreignKeys, DatabaseOrigin? origin)
         {
-            Added.TryAdd(name, foreignKeys);
+            Added.TryAdd(name, (foreignKeys, origin ?? DatabaseOrigin.Of(Timeline, Index)));
             Dropped.Remove(name);
         }
     }
@@ -198,23 +234,22 @@ internal sealed class ArchivePlan
         };
 
     /// <summary>Checks that the target is the last archived entry, because the archive has nothing after it.</summary>
-    private static void RequireEnd(ArchivedLog log, BackupDescription backup, long index, long timeMs, PointInTimeTarget target)
+    private static void RequireEnd(ArchivedLog log, long index, long timeMs, PointInTimeTarget target)
     {
-        var idleUntilMs = log
-            .Ends.Append(target.CurrentEnd)
-            .Max(e => e?.ClusterId == backup.ClusterId && e?.Index <= index ? e.TimeMs : (long?)null);
+        var current = target.CurrentEnd?.TimelineId == log.Head.Timeline.Id ? target.CurrentEnd : null;
+        var idleUntilMs = log.Ends.Append(current).Max(e => e?.Index <= index ? e.TimeMs : (long?)null);
         if (target.TimeMs <= idleUntilMs)
         {
             return;
         }
 
-        if (log.FirstAfter(new(index + 1)) is { } first)
+        if (log.EndOfGapAfter(new(index)) is { } lacking)
         {
             throw new PointInTimeException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"The archive lacks the entries {index + 1} to {first.Previous}. Add the archives of other "
-                        + $"nodes, or use a backup that was made at entry {first.Previous} or later. The latest point "
+                    $"The archive lacks the entries {index + 1} to {lacking}. Add the archives of other "
+                        + $"nodes, or use a backup that was made at entry {lacking} or later. The latest point "
                         + $"that can be restored is {PointInTime.Describe(index, timeMs)}."
                 )
             );

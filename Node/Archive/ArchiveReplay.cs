@@ -17,6 +17,7 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Entries between checkpoints, without which SQLite's write-ahead log would grow without limit.</summary>
     private const int CheckpointEntries = 1000;
 
+    private readonly Timeline _timeline;
     private readonly string _name;
     private readonly string _path;
     private readonly long _backupIndex;
@@ -26,8 +27,16 @@ internal sealed class ArchiveReplay : IDisposable
     private DatabaseOptions _options;
     private long? _droppedAt;
 
-    private ArchiveReplay(BackupDescription backup, string path, IReadOnlySet<string> staging, SqliteExtensions extensions)
+    private ArchiveReplay(
+        BackupDescription backup,
+        Timeline timeline,
+        string path,
+        IReadOnlySet<string> staging,
+        SqliteExtensions extensions
+    )
     {
+        _timeline = timeline;
+        Origin = backup.Origin;
         _name = backup.Database;
         _path = path;
         _backupIndex = backup.Index;
@@ -39,10 +48,14 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Whether the database enforces foreign keys.</summary>
     public bool ForeignKeys { get; private set; }
 
+    /// <summary>The lasting identity of the database that has the name now; null if its backup does not say.</summary>
+    public DatabaseOrigin? Origin { get; private set; }
+
     /// <summary>The number of entries that affected the database.</summary>
     public long EntryCount { get; private set; }
 
     /// <summary>Copies a backup to a new file and opens it.</summary>
+    /// <param name="timeline">The timeline whose log is replayed.</param>
     /// <param name="staging">The staging databases to replay too. Their files are created beside the new one.</param>
     /// <param name="extensions">The extensions that the nodes had loaded.</param>
     /// <exception cref="IOException">The file cannot be copied.</exception>
@@ -51,6 +64,7 @@ internal sealed class ArchiveReplay : IDisposable
     public static ArchiveReplay Begin(
         string backupPath,
         BackupDescription backup,
+        Timeline timeline,
         string path,
         IReadOnlySet<string> staging,
         SqliteExtensions extensions
@@ -62,7 +76,7 @@ internal sealed class ArchiveReplay : IDisposable
             DatabaseFile.DropInternals(connection);
         }
 
-        var replay = new ArchiveReplay(backup, path, staging, extensions);
+        var replay = new ArchiveReplay(backup, timeline, path, staging, extensions);
         try
         {
             replay._database = replay.Open(new(backup.Index, backup.TimeMs, 0));
@@ -111,7 +125,7 @@ internal sealed class ArchiveReplay : IDisposable
         switch (batch.Writes[^1].Command.Operation)
         {
             case CreateDatabaseOperation create when create.Name == _name && _database is null && _name != DatabaseName.Main.Value:
-                ForeignKeys = create.ForeignKeys;
+                (ForeignKeys, Origin) = (create.ForeignKeys, DatabaseOrigin.Of(_timeline, context.Index));
                 _database = Open(context);
                 EntryCount++;
                 break;
@@ -315,9 +329,10 @@ internal sealed class ArchiveReplay : IDisposable
 
             if (_database is null)
             {
-                ForeignKeys = load.ForeignKeys;
+                (ForeignKeys, Origin) = (load.ForeignKeys, DatabaseOrigin.Of(_timeline, context.Index));
             }
 
+            Origin = load.Origin ?? Origin;
             _database?.Dispose();
             _database = null;
             DatabaseFile.Delete(_path);

@@ -6,11 +6,11 @@ namespace DistDb.Node.Archive;
 
 /// <summary>
 /// A closed segment of an archived log: consecutive committed entries, in a file
-/// <c>distdb-log-&lt;cluster&gt;-node&lt;id&gt;-&lt;first&gt;-&lt;last&gt;.db</c>. A folder may contain segments of several nodes and
-/// clusters. See <see cref="ArchiveSegmentWriter"/> for the format.
+/// <c>distdb-log-&lt;timeline&gt;-node&lt;id&gt;-&lt;first&gt;-&lt;last&gt;.db</c>. A folder may contain segments of several nodes and
+/// timelines. See <see cref="ArchiveSegmentWriter"/> for the format.
 /// </summary>
 /// <param name="Node">The node that archived its log.</param>
-internal sealed partial record ArchiveSegment(string Path, Guid ClusterId, NodeId Node, LogIndex First, LogIndex Last)
+internal sealed partial record ArchiveSegment(string Path, Guid TimelineId, NodeId Node, LogIndex First, LogIndex Last)
 {
     /// <summary>The start of all names.</summary>
     public const string NameStart = "distdb-log-";
@@ -18,12 +18,21 @@ internal sealed partial record ArchiveSegment(string Path, Guid ClusterId, NodeI
     /// <summary>The suffix of a segment's file until it is closed.</summary>
     public const string DraftSuffix = ".part";
 
+    /// <summary>Its path, or its URL in an object store, for messages.</summary>
+    public string Location { get; init; } = Path;
+
+    /// <summary>Its last entry that belongs to the log being read. It is before <see cref="Last"/> if that log has branched off.</summary>
+    public LogIndex LastUsed { get; init; } = Last;
+
     /// <summary>The name of a segment's file.</summary>
-    public static string NameOf(Guid clusterId, NodeId node, LogIndex first, LogIndex last) =>
-        $"{NameStartOf(clusterId, node)}{first}-{last}.db";
+    public static string NameOf(Guid timelineId, NodeId node, LogIndex first, LogIndex last) =>
+        $"{NameStartOf(timelineId, node)}{first}-{last}.db";
 
     /// <summary>The name of a segment's file until it is closed.</summary>
-    public static string DraftNameOf(Guid clusterId, NodeId node) => NameStartOf(clusterId, node) + "next.db" + DraftSuffix;
+    /// <param name="writer">Identifies the process, because a node on a copy of the directory has the same id; <c>*</c> for a
+    /// pattern.</param>
+    public static string DraftNameOf(Guid timelineId, NodeId node, string writer) =>
+        $"{NameStartOf(timelineId, node)}next{writer}.db{DraftSuffix}";
 
     /// <summary>All segments in a folder, in no particular order.</summary>
     /// <exception cref="IOException">The folder cannot be read.</exception>
@@ -36,17 +45,17 @@ internal sealed partial record ArchiveSegment(string Path, Guid ClusterId, NodeI
         where name.Success
         select new ArchiveSegment(
             path,
-            Guid.ParseExact(name.Groups["cluster"].Value, "n"),
+            Guid.ParseExact(name.Groups["timeline"].Value, "n"),
             new(int.Parse(name.Groups["node"].Value, CultureInfo.InvariantCulture)),
             new(long.Parse(name.Groups["first"].Value, CultureInfo.InvariantCulture)),
             new(long.Parse(name.Groups["last"].Value, CultureInfo.InvariantCulture))
         );
 
     /// <summary>The start of the names of a node's files.</summary>
-    public static string NameStartOf(Guid clusterId, NodeId node) => $"{NameStart}{clusterId:n}-node{node}-";
+    public static string NameStartOf(Guid timelineId, NodeId node) => $"{NameStart}{timelineId:n}-node{node}-";
 
     [GeneratedRegex(
-        @"^distdb-log-(?<cluster>[0-9a-f]{32})-node(?<node>[0-9]{1,4})-(?<first>[0-9]{1,18})-(?<last>[0-9]{1,18})\.db$",
+        @"^distdb-log-(?<timeline>[0-9a-f]{32})-node(?<node>[0-9]{1,4})-(?<first>[0-9]{1,18})-(?<last>[0-9]{1,18})\.db$",
         RegexOptions.CultureInvariant
     )]
     private static partial Regex Names();

@@ -13,8 +13,9 @@ namespace DistDb.Node.Archive;
 /// Writes a segment of the archived log: a SQLite file that gets its final name only when it is complete and on disk (docs/adr/0015). With
 /// keys, it is encrypted first. Not thread safe.
 /// <code>
-/// piece      format = 2, cluster_id TEXT, node, first_index, last_index,
-///            first_time_ms, last_time_ms (NULL if no entry has a time), sqlite TEXT
+/// piece      format = 2, cluster_id TEXT (the id of the timeline), node, first_index, last_index,
+///            first_time_ms, last_time_ms (NULL if no entry has a time), sqlite TEXT,
+///            branch TEXT (NULL, or the timeline's Branch), previous_write (NULL, or the LastWrite before first_index)
 /// entries    idx INTEGER PRIMARY KEY, term, kind, checksum, data BLOB,
 ///            overruled (NULL, or a digest of the effect that a majority observed),
 ///            extensions TEXT (NULL, or those with which the node applied an overruled entry)
@@ -26,10 +27,13 @@ internal sealed class ArchiveSegmentWriter : IDisposable
 
     private readonly string _folder;
     private readonly BackupKeys? _keys;
-    private readonly Guid _clusterId;
+    private readonly long? _previousWrite;
     private readonly NodeId _node;
     private readonly string _sqlite;
     private readonly string _draft;
+
+    // The file in the archive that gets the final name. It differs from the draft if that must be encrypted first.
+    private readonly string _archivedDraft;
     private readonly SqliteConnection _connection;
     private readonly SqliteCommand _insert;
     private LogIndex? _first;
@@ -39,26 +43,31 @@ internal sealed class ArchiveSegmentWriter : IDisposable
 
     /// <summary>Starts a segment.</summary>
     /// <param name="options">The archive, whose folder must exist.</param>
+    /// <param name="timelineId">The timeline of its entries.</param>
     /// <param name="node">The node that archives its log.</param>
     /// <param name="sqlite">The fingerprint of the SQLite library that executed its entries.</param>
+    /// <param name="previousWrite">The <see cref="LastWrite"/> before its first entry; null if unknown.</param>
     /// <exception cref="SqliteException">The file cannot be written.</exception>
     /// <exception cref="IOException">An unfinished file of an earlier process cannot be deleted.</exception>
-    public ArchiveSegmentWriter(LogArchiveOptions options, Guid clusterId, NodeId node, string sqlite)
+    public ArchiveSegmentWriter(LogArchiveOptions options, Guid timelineId, NodeId node, string sqlite, long? previousWrite)
     {
         _folder = options.Folder;
         _keys = options.Keys;
-        _clusterId = clusterId;
+        _previousWrite = previousWrite;
         _node = node;
         _sqlite = sqlite;
-        _draft = DraftPath;
+        _draft = _archivedDraft = System.IO.Path.Combine(_folder, ArchiveSegment.DraftNameOf(timelineId, node, $"-{Guid.NewGuid():n}"));
         if (_keys is not null)
         {
             PrivateFiles.CreateFolder(options.DraftFolder);
             _draft = System.IO.Path.Combine(options.DraftFolder, "unencrypted.db" + ArchiveSegment.DraftSuffix);
         }
 
-        File.Delete(DraftPath);
-        File.Delete(_draft);
+        foreach (var unfinished in Directory.GetFiles(_folder, ArchiveSegment.DraftNameOf(timelineId, node, "*")).Append(_draft))
+        {
+            File.Delete(unfinished);
+        }
+
         _connection = PlainSqlite.Open(_draft);
         _insert = _connection.CreateCommand();
         try
@@ -70,7 +79,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
                 """
                 CREATE TABLE piece(
                     format INTEGER NOT NULL, cluster_id TEXT NOT NULL, node INTEGER NOT NULL, first_index INTEGER NOT NULL, last_index INTEGER NOT NULL,
-                    first_time_ms INTEGER, last_time_ms INTEGER, sqlite TEXT NOT NULL)
+                    first_time_ms INTEGER, last_time_ms INTEGER, sqlite TEXT NOT NULL, branch TEXT, previous_write INTEGER)
                 """
             );
             PlainSqlite.Run(
@@ -97,9 +106,6 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     /// <summary>The total size of the entries' data, in bytes.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>The file in the archive that gets the final name.</summary>
-    private string DraftPath => System.IO.Path.Combine(_folder, ArchiveSegment.DraftNameOf(_clusterId, _node));
-
     /// <summary>Adds the next entry.</summary>
     /// <exception cref="SqliteException">The file cannot be written; discard the segment.</exception>
     public void Add(ArchivedEntry archived)
@@ -115,7 +121,7 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         _insert.Parameters[5].Value = overruled is { } effect ? unchecked((long)effect) : DBNull.Value;
         _insert.Parameters[6].Value = extensions ?? (object)DBNull.Value;
         _insert.ExecuteNonQuery();
-        if (entry.Kind == EntryKind.Command && LogCommandCodec.TimeOf(entry.Data.Span) is { } timeMs)
+        if (ArchivePlan.TimeOf(entry) is { } timeMs)
         {
             _firstTimeMs ??= timeMs;
             _lastTimeMs = timeMs;
@@ -127,22 +133,26 @@ internal sealed class ArchiveSegmentWriter : IDisposable
     }
 
     /// <summary>Closes the segment, which must contain at least one entry. On disk with its final name when this returns.</summary>
+    /// <param name="timeline">Its timeline. A cluster that starts from a backup learns its ancestors only after its first entries.</param>
     /// <returns>The last entry.</returns>
     /// <exception cref="SqliteException">The file cannot be written.</exception>
     /// <exception cref="IOException">The file cannot be synced or renamed.</exception>
-    public LogIndex Close()
+    public LogIndex Close(Timeline timeline)
     {
         using (var insert = _connection.CreateCommand())
         {
-            insert.CommandText = "INSERT INTO piece VALUES ($format, $cluster, $node, $first, $last, $firstTime, $lastTime, $sqlite)";
+            insert.CommandText =
+                "INSERT INTO piece VALUES ($format, $timeline, $node, $first, $last, $firstTime, $lastTime, $sqlite, $branch, $previous)";
             insert.Parameters.AddWithValue("$format", Format);
-            insert.Parameters.AddWithValue("$cluster", _clusterId.ToString());
+            insert.Parameters.AddWithValue("$timeline", timeline.Id.ToString());
             insert.Parameters.AddWithValue("$node", _node.Value);
             insert.Parameters.AddWithValue("$first", _first!.Value.Value);
             insert.Parameters.AddWithValue("$last", _last.Value);
             insert.Parameters.AddWithValue("$firstTime", _firstTimeMs ?? (object)DBNull.Value);
             insert.Parameters.AddWithValue("$lastTime", _lastTimeMs ?? (object)DBNull.Value);
             insert.Parameters.AddWithValue("$sqlite", _sqlite);
+            insert.Parameters.AddWithValue("$branch", timeline.Branch?.ToString() ?? (object)DBNull.Value);
+            insert.Parameters.AddWithValue("$previous", _previousWrite ?? (object)DBNull.Value);
             insert.ExecuteNonQuery();
         }
 
@@ -150,19 +160,19 @@ internal sealed class ArchiveSegmentWriter : IDisposable
         Dispose();
         if (_keys is not null)
         {
-            using var encrypted = new CountedFile(DraftPath, use: DiskUse.Write);
+            using var encrypted = new CountedFile(_archivedDraft, use: DiskUse.Write);
             EncryptedFile.EncryptAsync(_draft, encrypted, _keys, CancellationToken.None).GetAwaiter().GetResult();
             File.Delete(_draft);
         }
 
-        DurableFile.Flush(DraftPath);
-        var name = ArchiveSegment.NameOf(_clusterId, _node, _first!.Value, _last);
-        FileRemoval.Replace(DraftPath, System.IO.Path.Combine(_folder, name));
+        DurableFile.Flush(_archivedDraft);
+        var name = ArchiveSegment.NameOf(timeline.Id, _node, _first!.Value, _last);
+        FileRemoval.Replace(_archivedDraft, System.IO.Path.Combine(_folder, name));
         FolderSync.Flush(_folder);
         return _last;
     }
 
-    /// <summary>Discards the segment if it was not closed. The next segment overwrites its file.</summary>
+    /// <summary>Discards the segment if it was not closed. The next segment deletes its file.</summary>
     public void Dispose()
     {
         _insert.Dispose();

@@ -77,6 +77,8 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
             return true;
         }
 
+        // Before the segments are listed: an end in the store must never be ahead of its segments, or a restore takes them for lost.
+        var end = Directory.GetFiles(folder).Where(f => LogEnd.TryParse(f) is not null).MaxBy(f => LogEnd.TryParse(f)!.TimeMs);
         var segments = ArchiveSegment.List(folder).OrderBy(s => s.First).ToList();
         try
         {
@@ -87,13 +89,13 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
                 Interlocked.Exchange(ref _uploadedIndex, segment.Last.Value);
             }
 
-            foreach (var segment in segments.Where(s => segments.Exists(o => o.ClusterId == s.ClusterId && o.Last > s.Last)))
+            foreach (var segment in segments.Where(s => segments.Exists(o => o.TimelineId == s.TimelineId && o.Last > s.Last)))
             {
                 File.Delete(segment.Path);
                 _uploaded.Remove(segment.Path);
             }
 
-            await UploadEndAsync(cancellationToken);
+            await UploadEndAsync(Path.GetFileName(end), cancellationToken);
             if (_failureReportedAt is not null)
             {
                 _failureReportedAt = null;
@@ -117,11 +119,8 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
     }
 
     /// <summary>Replaces this node's <see cref="LogEnd"/> in the store.</summary>
-    private async Task UploadEndAsync(CancellationToken cancellationToken)
+    private async Task UploadEndAsync(string? name, CancellationToken cancellationToken)
     {
-        var name = Path.GetFileName(
-            Directory.GetFiles(folder).Where(f => LogEnd.TryParse(f) is not null).MaxBy(f => LogEnd.TryParse(f)!.TimeMs)
-        );
         if (name is null || name == _uploadedEnd)
         {
             return;

@@ -1,83 +1,96 @@
-using DistDb.Node.Database.Files;
-using DistDb.Node.Disk;
-using DistDb.Node.ObjectStorage;
+using DistDb.Node.Commands;
 using DistDb.Node.Raft;
-using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Archive;
 
 /// <summary>
-/// A cluster's log, combined from the archived segments of any of its nodes. Segments may overlap. If one cannot be read, another one with
-/// the same entries is used.
+/// The log of a timeline, combined from the archived segments of any of its nodes, and of the ancestors whose log it continues. Segments
+/// may overlap. If one cannot be read, another one with the same entries is used. All segments must fit together: if two of them contain
+/// different writes for the same entry, the log ends before that entry, because nothing shows which one is right.
 /// </summary>
 internal sealed class ArchivedLog
 {
-    private readonly Guid _clusterId;
+    private readonly IReadOnlyList<TimelinePart> _parts;
     private readonly List<ArchiveSegment> _pieces;
     private readonly ArchiveDownloads _downloads;
     private readonly Dictionary<ArchiveSegment, PointInTimeException> _failures = [];
 
     // The overruled entries in the segments that were searched for them.
     private readonly Dictionary<LogIndex, ArchivedEntry> _overruled = [];
-    private readonly HashSet<ArchiveSegment> _searched = [];
 
-    private ArchivedLog(Guid clusterId, List<ArchiveSegment> pieces, ArchiveDownloads downloads)
-    {
-        _clusterId = clusterId;
-        _pieces = pieces;
-        _downloads = downloads;
-    }
+    private ArchivedLog(IReadOnlyList<TimelinePart> parts, List<ArchiveSegment> pieces, ArchiveDownloads downloads) =>
+        (_parts, _pieces, _downloads) = (parts, pieces, downloads);
+
+    /// <summary>The newest timeline in this log, and the last of its entries that may be restored.</summary>
+    public TimelinePart Head => _parts[0];
 
     /// <summary>The fingerprints of the SQLite libraries that executed the entries, from the segments read so far.</summary>
     public HashSet<string> SqliteFingerprints { get; } = [];
 
     /// <summary>Describes the segments that could not be read so far.</summary>
-    public IEnumerable<string> Warnings => _failures.Values.Select(failure => $"{failure.Message} It was skipped.");
+    public IEnumerable<string> Failures => _failures.Values.Select(failure => failure.Message);
 
-    /// <summary>The times at which the nodes confirmed where the log ended.</summary>
+    /// <summary>The <see cref="Failures"/>, for a restore that has succeeded without these segments.</summary>
+    public IEnumerable<string> Warnings => Failures.Select(failure => $"{failure} It was skipped.");
+
+    /// <summary>The times at which the nodes confirmed where the log ended. An ancestor's say nothing about this timeline.</summary>
     public IReadOnlyList<LogEnd> Ends { get; private init; } = [];
 
-    /// <summary>Finds a cluster's segments.</summary>
+    /// <summary>Finds the segments of a log.</summary>
     /// <param name="folders">The folders to search, also in object stores.</param>
+    /// <param name="parts">The timelines that share the log, the newest first, as from <see cref="Timeline.LogOf"/>.</param>
     /// <param name="downloads">Downloads segments from object stores. Must not be disposed before the log is read.</param>
     /// <exception cref="PointInTimeException">There are none.</exception>
-    public static ArchivedLog Open(IReadOnlyList<string> folders, Guid clusterId, ArchiveDownloads downloads)
+    public static ArchivedLog Open(IReadOnlyList<string> folders, IReadOnlyList<TimelinePart> parts, ArchiveDownloads downloads)
     {
-        List<string> files = [];
-        foreach (var folder in folders)
+        var (all, ends) = downloads.List(folders);
+        if (Of(all, ends, parts, downloads) is { _pieces.Count: > 0 } log)
         {
-            try
-            {
-                files.AddRange(ObjectLocation.IsLocation(folder) ? downloads.List(folder) : Directory.GetFiles(folder));
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                throw new PointInTimeException($"The archive {folder} cannot be read: {e.Message}", e);
-            }
+            return log;
         }
 
-        var all = ArchiveSegment.Find(files).ToList();
-        var own = all.Where(p => p.ClusterId == clusterId).OrderBy(p => p.First).ToList();
         var names = string.Join(" and ", folders);
         const string IfNew = "If the cluster is new, try again in a minute (--archive-every).";
-        return own.Count > 0 ? new(clusterId, own, downloads) { Ends = [.. files.Select(LogEnd.TryParse).OfType<LogEnd>()] }
-            : all.Count == 0
-                ? throw new PointInTimeException(
-                    $"No log archive (distdb-log-*.db) was found in {names}. Use the folder given to a node's --archive option. {IfNew}"
-                )
-            : throw new PointInTimeException(
-                $"The backup belongs to the cluster {clusterId}, but the archive in {names} belongs to "
-                    + $"{string.Join(" and ", all.Select(p => p.ClusterId).Distinct())}. Use the archive of a node of the "
-                    + $"same cluster. {IfNew}"
-            );
+        throw new PointInTimeException(
+            all.Count == 0
+                ? $"No log archive (distdb-log-*.db) was found in {names}. Use the folder given to a node's --archive option. {IfNew}"
+                : $"The backup belongs to the timeline {parts[^1].Timeline}, but the archive in {names} belongs to "
+                    + $"{NameList.Abbreviate([.. all.Select(p => Timeline.ShortIdOf(p.TimelineId)).Distinct()])}. Use the archive of a "
+                    + $"node of the same cluster. {IfNew}"
+        );
+    }
+
+    /// <summary>Like <see cref="Open"/>, for files that are already listed. The result may be empty.</summary>
+    public static ArchivedLog Of(
+        IEnumerable<ArchiveSegment> segments,
+        IEnumerable<LogEnd> ends,
+        IReadOnlyList<TimelinePart> parts,
+        ArchiveDownloads downloads
+    )
+    {
+        // The head is not cut off at its last entry, because the next entry shows whether a time is before the branch.
+        var limits = parts.DistinctBy(part => part.Timeline.Id).ToDictionary(part => part.Timeline.Id, part => part.LastIndex);
+        limits[parts[0].Timeline.Id] = long.MaxValue;
+        var pieces =
+            from segment in segments
+            where segment.First.Value <= limits.GetValueOrDefault(segment.TimelineId, -1)
+            orderby segment.First
+            select segment with
+            {
+                LastUsed = new(Math.Min(segment.Last.Value, limits[segment.TimelineId])),
+            };
+        return new(parts, [.. pieces], downloads) { Ends = [.. ends.Where(end => end.TimelineId == parts[0].Timeline.Id)] };
     }
 
     /// <summary>Reads consecutive entries, up to the first gap.</summary>
-    /// <exception cref="PointInTimeException">No segment with an entry can be read.</exception>
-    /// <exception cref="DiskFullException">A download or a decrypted segment does not fit.</exception>
-    public IEnumerable<ArchivedEntry> Read(LogIndex from)
+    /// <param name="from">The first entry.</param>
+    /// <param name="lastWrite">The <see cref="LastWrite"/> before it, which the first segment must continue; null if unknown.</param>
+    /// <exception cref="PointInTimeException">No segment with an entry can be read, or the segments contradict each other.</exception>
+    /// <exception cref="Disk.DiskFullException">A download or a decrypted segment does not fit.</exception>
+    public IEnumerable<ArchivedEntry> Read(LogIndex from, long? lastWrite = null)
     {
         List<ArchiveSegment> candidates = [];
+        Dictionary<ArchiveSegment, Dictionary<LogIndex, long?>> listed = [];
         var looked = 0;
         for (var next = from; ; )
         {
@@ -86,7 +99,8 @@ internal sealed class ArchivedLog
                 candidates.Add(_pieces[looked]);
             }
 
-            candidates.RemoveAll(piece => piece.Last < next);
+            candidates.FindAll(piece => piece.LastUsed < next).ForEach(piece => listed.Remove(piece));
+            candidates.RemoveAll(piece => piece.LastUsed < next);
             if (candidates.Count == 0)
             {
                 yield break;
@@ -94,15 +108,25 @@ internal sealed class ArchivedLog
 
             // A damaged segment stays a candidate, because its later entries may be the only good ones.
             var start = next;
-            var ordered = candidates.OrderBy(_failures.ContainsKey).ThenByDescending(piece => piece.Last).ToList();
+            var ordered = candidates.OrderBy(_failures.ContainsKey).ThenByDescending(piece => piece.LastUsed).ToList();
             foreach (var piece in ordered.TakeWhile(_ => next == start))
             {
-                var overlapping = candidates.Concat(_pieces.Skip(looked).TakeWhile(later => later.First <= piece.Last));
-                FindOverruled(overlapping.Where(other => other != piece));
-                using var entries = Read(piece, next).GetEnumerator();
-                while (TryMoveNext(piece, entries))
+                var overlapping = candidates.Concat(_pieces.Skip(looked).TakeWhile(later => later.First <= piece.LastUsed));
+                var others = overlapping.Where(other => other != piece).ToList();
+                others.FindAll(other => !listed.ContainsKey(other)).ForEach(other => listed[other] = List(other));
+                using var entries = Continue(piece, next, lastWrite).GetEnumerator();
+                while (next <= piece.LastUsed && TryMoveNext(piece, entries))
                 {
-                    next = next.Next;
+                    var write = LastWrite.Of(entries.Current.Entry);
+                    if (
+                        others.Find(other => listed[other].GetValueOrDefault(next, write) != write && Differs(other, next, write)) is
+                        { } rival
+                    )
+                    {
+                        throw Contradiction(piece, rival, next);
+                    }
+
+                    (next, lastWrite) = (next.Next, write ?? lastWrite);
                     yield return entries.Current is { Overruled: null, Entry.Index: var index }
                         ? _overruled.GetValueOrDefault(index, entries.Current)
                         : entries.Current;
@@ -137,120 +161,117 @@ internal sealed class ArchivedLog
         }
     }
 
+    /// <summary>
+    /// The last of the entries that are missing after the end of a read; null if the archive really ends there. A node records the end of
+    /// the log only when its archive has passed it, so this also notices if the newest segment is lost.
+    /// </summary>
+    public LogIndex? EndOfGapAfter(LogIndex reached) =>
+        FirstAfter(reached.Next)?.Previous ?? Ends.Where(end => end.Index > reached.Value).Max(end => (LogIndex?)new(end.Index));
+
     /// <summary>The first available entry after a gap at the given index; null if there is none.</summary>
-    public LogIndex? FirstAfter(LogIndex index) => _pieces.Find(p => p.First > index)?.First;
+    private LogIndex? FirstAfter(LogIndex index) => _pieces.Find(p => p.First > index)?.First;
 
     /// <summary>
-    /// Notes the overruled entries of segments. Only the nodes that have won a vote mark its entry. With the loser's backup and segment
-    /// alone, the entry would have its recorded effect, and the restore would silently have data that the cluster has rejected.
+    /// Reads every segment with entries after an index completely, also if others have the same. See <see cref="Failures"/>.
     /// </summary>
-    private void FindOverruled(IEnumerable<ArchiveSegment> pieces)
+    /// <param name="progress">Receives the number of segments that were read, and their total number.</param>
+    /// <returns>That total.</returns>
+    public int VerifyAfter(LogIndex index, Action<long, long?> progress, CancellationToken cancellationToken)
     {
-        foreach (var piece in pieces.Where(_searched.Add))
+        var pieces = _pieces.FindAll(piece => piece.LastUsed > index);
+        foreach (var (number, piece) in pieces.Index())
         {
-            using var entries = ReadOverruled(piece).GetEnumerator();
+            using var entries = Continue(piece, piece.First, lastWrite: null).GetEnumerator();
             while (TryMoveNext(piece, entries))
             {
-                _overruled[entries.Current.Entry.Index] = entries.Current;
+                cancellationToken.ThrowIfCancellationRequested();
             }
+
+            progress(number + 1, pieces.Count);
         }
+
+        return pieces.Count;
     }
 
-    /// <summary>Reads only the marked entries, so that damage in others hides none of them.</summary>
-    private IEnumerable<ArchivedEntry> ReadOverruled(ArchiveSegment piece)
+    private static PointInTimeException Contradiction(ArchiveSegment first, ArchiveSegment second, LogIndex index) =>
+        new(
+            $"The archive files {first.Location} and {second.Location} contain different writes as entry {index}. Two clusters have run "
+                + $"on copies of the same data directory. Restore to a point before entry {index}, or move the files of the other "
+                + "cluster out of the archive."
+        );
+
+    /// <summary>
+    /// Lists the writes of a segment that overlaps the one being read, and notes its overruled entries. Only the nodes that have won a vote
+    /// mark its entry. With the loser's backup and segment alone, the entry would have its recorded effect, and the restore would silently
+    /// have data that the cluster has rejected.
+    /// </summary>
+    private Dictionary<LogIndex, long?> List(ArchiveSegment piece)
     {
-        using var connection = PlainSqlite.Open(_downloads.Require(piece), SqliteOpenMode.ReadOnly);
-        foreach (var index in PlainSqlite.Read(connection, "SELECT idx FROM entries WHERE overruled IS NOT NULL", row => row.GetInt64(0)))
+        Dictionary<LogIndex, long?> writes = [];
+        Try(piece, () =>
         {
-            yield return Read(piece, new(index)).First();
-        }
+            using var reader = new ArchiveSegmentReader(piece, _downloads);
+            foreach (var (index, write, isOverruled) in reader.List().Where(entry => entry.Index <= piece.LastUsed))
+            {
+                writes[index] = write;
+                if (isOverruled)
+                {
+                    _overruled[index] = reader.Read(index).First();
+                }
+            }
+
+            return true;
+        });
+        return writes;
     }
 
-    /// <summary>Reads the next entry of a segment. False at its end, and after a failure, which is recorded.</summary>
-    private bool TryMoveNext(ArchiveSegment piece, IEnumerator<ArchivedEntry> entries)
+    /// <summary>Whether a segment really has another entry than a write, and not just a damaged checksum.</summary>
+    private bool Differs(ArchiveSegment piece, LogIndex index, long? write) =>
+        Try(piece, () => LastWrite.Of(Continue(piece, index, lastWrite: null).First().Entry) != write);
+
+    /// <summary>Reads the next entry of a segment. False at its end, and after a failure.</summary>
+    private bool TryMoveNext(ArchiveSegment piece, IEnumerator<ArchivedEntry> entries) => Try(piece, entries.MoveNext);
+
+    /// <summary>Returns the result of reading a segment. False if the segment cannot be used, which is recorded.</summary>
+    private bool Try(ArchiveSegment piece, Func<bool> read)
     {
         try
         {
-            return entries.MoveNext();
+            return read();
         }
-        catch (PointInTimeException e)
+        catch (Exception e) when (ArchiveSegmentReader.Explain(piece, e) is { } failure)
         {
-            _failures[piece] = e;
-        }
-        catch (Exception e) when (e is SqliteException or InvalidCastException or InvalidOperationException)
-        {
-            _failures[piece] = Damaged(piece, e.Message, e);
-        }
-
-        return false;
-    }
-
-    private IEnumerable<ArchivedEntry> Read(ArchiveSegment piece, LogIndex from)
-    {
-        using var connection = PlainSqlite.Open(_downloads.Require(piece), SqliteOpenMode.ReadOnly);
-        var sqlite = ReadHead(piece, connection);
-
-        // Segments of 0.3 lack this column. They are not damaged, and their entries are refused later with better advice.
-        var hasExtensions = PlainSqlite.Texts(connection, "SELECT name FROM pragma_table_info('entries')").Contains("extensions");
-        using var select = connection.CreateCommand();
-        select.CommandText =
-            $"SELECT {EntryRow.Columns}, overruled, {(hasExtensions ? "extensions" : "NULL")} FROM entries WHERE idx >= $from ORDER BY idx";
-        select.Parameters.AddWithValue("$from", from.Value);
-        using var rows = select.ExecuteReader();
-        var next = from;
-        while (rows.Read())
-        {
-            if (!EntryRow.TryRead(rows, out var row) || row.Index != next || next > piece.Last)
-            {
-                throw Damaged(piece, $"entry {next} is corrupted");
-            }
-
-            ulong? overruled = rows.IsDBNull(5) ? null : unchecked((ulong)rows.GetInt64(5));
-            var entry = new ArchivedEntry(row.ToEntry(), overruled, sqlite, rows.IsDBNull(6) ? null : rows.GetString(6));
-            next = next.Next;
-            yield return entry;
-        }
-
-        if (next != piece.Last.Next)
-        {
-            throw Damaged(piece, $"entry {next} is missing");
+            _failures[piece] = failure;
+            return false;
         }
     }
 
-    /// <summary>Checks a segment's header, and returns the fingerprint of its SQLite library.</summary>
-    private string ReadHead(ArchiveSegment piece, SqliteConnection connection)
+    /// <summary>Reads a segment from an entry on, if it continues the log that was read so far.</summary>
+    private IEnumerable<ArchivedEntry> Continue(ArchiveSegment piece, LogIndex from, long? lastWrite)
     {
-        using var select = connection.CreateCommand();
-        select.CommandText = "SELECT format, cluster_id, node, first_index, last_index, sqlite FROM piece";
-        using var row = select.ExecuteReader();
-        if (!row.Read())
-        {
-            throw Damaged(piece, "its description is missing");
-        }
-
-        if (row.GetInt64(0) is var format && format != ArchiveSegmentWriter.Format)
+        using var reader = new ArchiveSegmentReader(piece, _downloads);
+        SqliteFingerprints.Add(reader.Sqlite);
+        if (lastWrite is not null && LastWrite.Differ(lastWrite, LastWriteBefore(reader, piece, from)))
         {
             throw new PointInTimeException(
-                $"{piece.Path} has format {format}, but this version of DistDb reads format "
-                    + $"{ArchiveSegmentWriter.Format}. Use the version that wrote it."
+                $"The archive file {piece.Location} does not continue entry {from.Previous} of the backup and the earlier files. It was "
+                    + "written by a cluster that ran on another copy of the data directory."
             );
         }
 
-        if (
-            row.GetString(1) != _clusterId.ToString()
-            || row.GetInt64(2) != piece.Node.Value
-            || row.GetInt64(3) != piece.First.Value
-            || row.GetInt64(4) != piece.Last.Value
-        )
+        foreach (var entry in reader.Read(from))
         {
-            throw Damaged(piece, "its content does not match its name");
+            yield return entry;
         }
-
-        var sqlite = row.GetString(5);
-        SqliteFingerprints.Add(sqlite);
-        return sqlite;
     }
 
-    private static PointInTimeException Damaged(ArchiveSegment piece, string what, Exception? inner = null) =>
-        new($"The archive file {piece.Path} is damaged: {what.TrimEnd('.')}.", inner);
+    /// <summary>
+    /// Null if that write is damaged in this segment. Its later entries may be the only good ones, so they are still used.
+    /// </summary>
+    private long? LastWriteBefore(ArchiveSegmentReader reader, ArchiveSegment piece, LogIndex index)
+    {
+        long? found = null;
+        _ = Try(piece, () => (found = reader.LastWriteAt(index.Previous)) is not null);
+        return found;
+    }
 }

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using Microsoft.Data.Sqlite;
@@ -11,7 +12,7 @@ namespace DistDb.Node.Archive;
 /// </summary>
 /// <param name="options">The folder and the interval.</param>
 /// <param name="applied">Returns the last applied entry.</param>
-/// <param name="clusterId">Returns the cluster's id; empty if it is not known yet.</param>
+/// <param name="timeline">Returns the cluster's timeline; null while nothing may be archived (see <see cref="ArchiveCheck"/>).</param>
 /// <param name="overruled">Returns <see cref="ArchivedEntry.Overruled"/> of an applied entry.</param>
 /// <param name="sqliteOf">Returns <see cref="ArchivedEntry.Sqlite"/> of an applied entry.</param>
 /// <param name="extensions">The fingerprint of the SQLite extensions that this process has loaded.</param>
@@ -20,7 +21,7 @@ internal sealed class LogArchiver(
     NodeId node,
     ILogStore log,
     Func<LogIndex> applied,
-    Func<Guid> clusterId,
+    Func<Timeline?> timeline,
     Func<LogIndex, ulong?> overruled,
     Func<LogIndex, string> sqliteOf,
     string extensions,
@@ -40,7 +41,12 @@ internal sealed class LogArchiver(
 
     private ArchiveSegmentWriter? _piece;
     private LogIndex _next;
-    private bool _isBegun;
+
+    // The last write that this process has archived, if no entry was skipped since. The log may have been truncated after it.
+    private long? _lastWrite;
+
+    // The timeline whose archive is being continued; null before its end was found.
+    private Timeline? _timeline;
     private long _begunAt;
     private long? _failedAt;
     private long? _failureLoggedAt;
@@ -56,6 +62,9 @@ internal sealed class LogArchiver(
         get => new(Interlocked.Read(ref _archivedIndex));
         private set => Interlocked.Exchange(ref _archivedIndex, value.Value);
     }
+
+    /// <summary>Whether the open segment is old enough to be closed by the next <see cref="Sweep"/>.</summary>
+    public bool IsDue => _piece is not null && time.GetElapsedTime(_begunAt) >= options.Interval;
 
     /// <summary>The last confirmed end of the log. It is stored once the archive reaches it. Thread safe.</summary>
     public LogEnd? ConfirmedEnd
@@ -81,7 +90,7 @@ internal sealed class LogArchiver(
     /// <exception cref="DistDb.Node.Storage.RaftStorageException">The log cannot be read: the node must stop.</exception>
     public void Sweep(bool isLast = false)
     {
-        if (clusterId() is var id && id == Guid.Empty)
+        if (timeline() is not { } current)
         {
             return;
         }
@@ -93,9 +102,9 @@ internal sealed class LogArchiver(
 
         try
         {
-            Begin(id);
-            Append(id);
-            if (_piece is not null && (isLast || time.GetElapsedTime(_begunAt) >= options.Interval))
+            Begin(current);
+            Append(current.Id);
+            if (IsDue || (isLast && _piece is not null))
             {
                 Close();
             }
@@ -117,15 +126,22 @@ internal sealed class LogArchiver(
     public void Dispose() => _piece?.Dispose();
 
     /// <summary>Finds the entry at which the archive continues.</summary>
-    private void Begin(Guid id)
+    private void Begin(Timeline current)
     {
-        if (_isBegun)
+        if (_timeline?.Id == current.Id)
         {
+            _timeline = current;
             return;
         }
 
+        // A new timeline has an archive of its own, which begins with the oldest entry in the log.
+        GiveUpPiece();
         PrivateFiles.CreateFolder(Folder);
-        var last = ArchiveSegment.List(Folder).Where(p => p.ClusterId == id && p.Node == node).Select(p => (LogIndex?)p.Last).Max();
+        var last = ArchiveSegment
+            .List(Folder)
+            .Where(p => p.TimelineId == current.Id && p.Node == node)
+            .Select(p => (LogIndex?)p.Last)
+            .Max();
         if (last is null)
         {
             var first = log.BaseIndex.Next;
@@ -138,7 +154,7 @@ internal sealed class LogArchiver(
         }
 
         _next = ArchivedIndex.Next;
-        _isBegun = true;
+        _timeline = current;
     }
 
     private void Append(Guid id)
@@ -175,13 +191,13 @@ internal sealed class LogArchiver(
 
                 if (_piece is null)
                 {
-                    _piece = new(options, id, node, sqlite);
+                    _piece = new(options, id, node, sqlite, LastWrite.In(log, entry.Index.Previous) ?? _lastWrite);
                     _begunAt = time.GetTimestamp();
                 }
 
                 var effect = overruled(entry.Index);
                 _piece.Add(new(entry, effect, sqlite, effect is not null && entry.Index > _lastAtStart ? extensions : null));
-                _next = entry.Index.Next;
+                (_next, _lastWrite) = (entry.Index.Next, LastWrite.Of(entry) ?? _lastWrite);
                 if (_piece.Bytes >= options.PieceBytesMax)
                 {
                     Close();
@@ -194,6 +210,7 @@ internal sealed class LogArchiver(
     {
         if (
             ConfirmedEnd is { } end
+            && end.TimelineId == _timeline?.Id
             && end.Index <= ArchivedIndex.Value
             && (isLast || _writtenEnd?.Index != end.Index || end.TimeMs - _writtenEnd.TimeMs >= options.Interval.TotalMilliseconds)
         )
@@ -218,12 +235,12 @@ internal sealed class LogArchiver(
 
         GapFound(_next, index);
         ArchivedIndex = index;
-        _next = index.Next;
+        (_next, _lastWrite) = (index.Next, null);
     }
 
     private void Close()
     {
-        ArchivedIndex = _piece!.Close();
+        ArchivedIndex = _piece!.Close(_timeline!);
         _piece = null;
         EndFailure();
     }
@@ -242,6 +259,6 @@ internal sealed class LogArchiver(
     {
         _piece?.Dispose();
         _piece = null;
-        _next = ArchivedIndex.Next;
+        (_next, _lastWrite) = (ArchivedIndex.Next, null);
     }
 }

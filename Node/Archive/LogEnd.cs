@@ -7,17 +7,17 @@ namespace DistDb.Node.Archive;
 /// <summary>
 /// A majority has confirmed that a cluster's log had no later committed entry at some time. Without this, the archive of an idle cluster
 /// looks like an incomplete one. It is stored as an empty file:
-/// <c>distdb-log-&lt;cluster&gt;-node&lt;id&gt;-end-&lt;index&gt;-&lt;time&gt;</c>.
+/// <c>distdb-log-&lt;timeline&gt;-node&lt;id&gt;-end-&lt;index&gt;-&lt;time&gt;</c>.
 /// </summary>
 /// <param name="Index">The last committed entry.</param>
 /// <param name="TimeMs">A time before the majority was asked, in milliseconds since 1970 UTC.</param>
-internal sealed partial record LogEnd(Guid ClusterId, long Index, long TimeMs)
+internal sealed partial record LogEnd(Guid TimelineId, long Index, long TimeMs)
 {
     /// <summary>Parses the name of a file; null if it is another file.</summary>
     public static LogEnd? TryParse(string path) =>
         Names().Match(Path.GetFileName(path)) is { Success: true } name
             ? new(
-                Guid.ParseExact(name.Groups["cluster"].Value, "n"),
+                Guid.ParseExact(name.Groups["timeline"].Value, "n"),
                 long.Parse(name.Groups["index"].Value, CultureInfo.InvariantCulture),
                 long.Parse(name.Groups["time"].Value, CultureInfo.InvariantCulture)
             )
@@ -30,7 +30,7 @@ internal sealed partial record LogEnd(Guid ClusterId, long Index, long TimeMs)
     /// <exception cref="IOException">The folder cannot be written.</exception>
     public void WriteTo(string folder, NodeId node)
     {
-        var name = string.Create(CultureInfo.InvariantCulture, $"{ArchiveSegment.NameStartOf(ClusterId, node)}end-{Index}-{TimeMs}");
+        var name = string.Create(CultureInfo.InvariantCulture, $"{ArchiveSegment.NameStartOf(TimelineId, node)}end-{Index}-{TimeMs}");
         File.WriteAllBytes(Path.Combine(folder, name), []);
         foreach (var earlier in Directory.GetFiles(folder, NameStartOf(name) + "*").Where(path => Path.GetFileName(path) != name))
         {
@@ -39,7 +39,7 @@ internal sealed partial record LogEnd(Guid ClusterId, long Index, long TimeMs)
     }
 
     [GeneratedRegex(
-        @"^(?<start>distdb-log-(?<cluster>[0-9a-f]{32})-node[0-9]{1,4}-end-)(?<index>[0-9]{1,18})-(?<time>[0-9]{1,14})$",
+        @"^(?<start>distdb-log-(?<timeline>[0-9a-f]{32})-node[0-9]{1,4}-end-)(?<index>[0-9]{1,18})-(?<time>[0-9]{1,14})$",
         RegexOptions.CultureInvariant
     )]
     private static partial Regex Names();

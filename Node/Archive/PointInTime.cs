@@ -48,13 +48,13 @@ internal static class PointInTime
 
         RequireEarlier(backup, target);
         var work = NewFolderBeside(outputPath);
-        using var downloads = new ArchiveDownloads(work, keys);
+        using var downloads = new ArchiveDownloads(work, keys, cancellationToken);
         using var spool = new EntrySpool(Path.Combine(work, "entries"));
-        var log = ArchivedLog.Open(archiveFolders, backup.ClusterId!.Value, downloads);
+        var log = ArchivedLog.Open(archiveFolders, LogOf(backup, target), downloads);
         var plan = ArchivePlan.Make(log, backup, target, name => name == backup.Database, spool, tokens: null, cancellationToken);
         var total = plan.Index - backup.Index;
         var result = Rebuild(backupPath, log, plan, outputPath, extensions, done => progress?.Invoke(done, total), cancellationToken);
-        return new([result], [.. log.Warnings]);
+        return new([result], [.. log.Warnings]) { Point = plan.Describe(backup) };
     }
 
     /// <summary>
@@ -91,16 +91,18 @@ internal static class PointInTime
         RequireEarlier(main, target);
         var draft = Path.Combine(folder, "draft");
         var work = NewFolderBeside(draft);
-        using var downloads = new ArchiveDownloads(work, keys);
+        using var downloads = new ArchiveDownloads(work, keys, cancellationToken);
         using var spool = new EntrySpool(Path.Combine(work, "entries"));
-        var log = ArchivedLog.Open(archives, main.ClusterId ?? throw new PointInTimeException("The backup names no cluster."), downloads);
+        var log = ArchivedLog.Open(archives, LogOf(main, target), downloads);
         var plan = ArchivePlan.Make(log, main, target, Includes, spool, TokenFile.Read(folder), cancellationToken);
         if (plan.Tokens is { } tokens)
         {
             TokenFile.Write(folder, tokens);
         }
 
-        foreach (var (name, foreignKeys) in plan.Added.Where(a => Includes(a.Key) && !File.Exists(DatabaseFile.PathIn(folder, a.Key))))
+        foreach (
+            var (name, (foreignKeys, origin)) in plan.Added.Where(a => Includes(a.Key) && !File.Exists(DatabaseFile.PathIn(folder, a.Key)))
+        )
         {
             // A new database starts from an empty backup.
             BackupFile.Write(
@@ -110,6 +112,7 @@ internal static class PointInTime
                 {
                     Database = name,
                     ForeignKeys = foreignKeys,
+                    Origin = origin,
                 },
                 extensions,
                 cancellationToken
@@ -154,7 +157,7 @@ internal static class PointInTime
             void Report(long done) => progress?.Invoke((number * entryCount) + done, paths.Count * entryCount);
         }
 
-        return new(results, [.. log.Warnings]) { Failures = failures };
+        return new(results, [.. log.Warnings]) { Failures = failures, Point = plan.Describe(main) };
 
         bool Includes(string name) => name == (only ?? name) && !isLost(name);
     }
@@ -162,6 +165,19 @@ internal static class PointInTime
     /// <summary>Whether a failure is not caused by the database, so that another attempt may restore it.</summary>
     private static bool IsOfMachine(Exception? cause) =>
         cause is IOException or UnauthorizedAccessException or StorageFailedException { IsDamage: false };
+
+    /// <summary>The timelines whose log leads from a backup towards a target.</summary>
+    private static IReadOnlyList<TimelinePart> LogOf(BackupDescription backup, PointInTimeTarget target)
+    {
+        var own = backup.Timeline ?? throw new PointInTimeException("The backup names no timeline.");
+        var wanted = target.Timeline ?? own;
+        return wanted.Contains(own.Id, backup.Index)
+            ? wanted.LogOf(own.Id)
+            : throw new PointInTimeException(
+                $"The backup was made at {Describe(backup.Index, backup.TimeMs)} on the timeline {own}, which is not a part of the "
+                    + $"timeline {wanted}. Use another backup, or follow the backup's own timeline with --timeline {own}."
+            );
+    }
 
     private static void RequireEarlier(BackupDescription backup, PointInTimeTarget target)
     {
@@ -200,8 +216,9 @@ internal static class PointInTime
         {
             long entryCount;
             bool foreignKeys;
+            DatabaseOrigin? origin;
             var path = Path.Combine(folder, "database");
-            using (var replay = ArchiveReplay.Begin(backupPath, backup, path, plan.StagingOf(backup.Database), extensions))
+            using (var replay = ArchiveReplay.Begin(backupPath, backup, plan.Timeline, path, plan.StagingOf(backup.Database), extensions))
             {
                 foreach (var archived in plan.Read(backup.Database))
                 {
@@ -211,18 +228,17 @@ internal static class PointInTime
                 }
 
                 replay.End(plan.Index);
-                (entryCount, foreignKeys) = (replay.EntryCount, replay.ForeignKeys);
+                (entryCount, foreignKeys, origin) = (replay.EntryCount, replay.ForeignKeys, replay.Origin);
             }
 
             var made = Path.Combine(folder, "made");
             BackupFile.Write(
                 path,
                 made,
-                backup with
+                plan.Describe(backup) with
                 {
-                    Index = plan.Index,
-                    TimeMs = plan.TimeMs,
                     ForeignKeys = foreignKeys,
+                    Origin = origin,
                 },
                 extensions,
                 cancellationToken
@@ -239,7 +255,7 @@ internal static class PointInTime
                 log.SqliteFingerprints.Any(f => SqliteLibrary.Find(f) is null)
             )
             {
-                ClusterId = backup.ClusterId!.Value,
+                TimelineId = plan.Timeline.Id,
             };
         }
         catch (Exception e)
@@ -285,9 +301,9 @@ internal static class PointInTime
         }
 
         var backup = BackupFile.Describe(path);
-        return backup is not { ClusterId: not null }
+        return backup is not { TimelineId: not null }
                 ? throw new PointInTimeException(
-                    $"{path} does not contain the cluster id and log index that are required to roll it forward. "
+                    $"{path} does not contain the timeline and log index that are required to roll it forward. "
                         + "Use an unmodified DistDb backup of a single database."
                 )
             : backup.Database == DatabaseName.HistoryQuery.Value

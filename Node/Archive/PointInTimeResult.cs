@@ -1,3 +1,6 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
+
 namespace DistDb.Node.Archive;
 
 /// <summary>The result of a restore to a point in time.</summary>
@@ -18,8 +21,8 @@ internal sealed record PointInTimeResult(
     bool IsOtherSqlite
 )
 {
-    /// <summary>The cluster whose log was replayed.</summary>
-    public Guid ClusterId { get; init; }
+    /// <summary>The newest timeline of the log that was replayed.</summary>
+    public Guid TimelineId { get; init; }
 
     /// <summary>The last entry and its time, for messages.</summary>
     public string Point => PointInTime.Describe(Index, TimeMs);
@@ -27,7 +30,8 @@ internal sealed record PointInTimeResult(
     /// <summary>For a restore to the end of the archive: a warning about the writes that it lacks; null if there are none.</summary>
     /// <param name="end">Where the log of the running cluster ends.</param>
     public string? DescribeMissingWrites(LogEnd end) =>
-        ClusterId != end.ClusterId ? $"The backup is of another cluster, whose archive ends at {Point}. It has no writes of this cluster."
+        TimelineId != end.TimelineId
+            ? $"The result is of the timeline {Timeline.ShortIdOf(TimelineId)}, up to {Point}. It has no writes of this cluster's timeline."
         : Index < end.Index ? $"The archive ends at {Point}. Later writes are not archived yet, and were not restored."
         : null;
 }
@@ -37,6 +41,9 @@ internal sealed record PointInTimeResult(
 /// <param name="Warnings">The archive files that could not be used.</param>
 internal sealed record PointInTimeReport(IReadOnlyList<PointInTimeResult> Results, IReadOnlyList<string> Warnings)
 {
+    /// <summary>The entry and the timeline that were reached.</summary>
+    public required BackupDescription Point { get; init; }
+
     /// <summary>The databases that could not be rolled forward, sorted by name.</summary>
     public IReadOnlyList<(string Database, string Reason)> Failures { get; init; } = [];
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using DistDb.Node.Commands;
 
 namespace DistDb.Node.Archive;
 
@@ -26,6 +27,12 @@ internal readonly partial record struct PointInTimeTarget
 
     /// <summary>Where the log of a running cluster ends now, which its archive shows only later; null if unknown.</summary>
     internal LogEnd? CurrentEnd { get; init; }
+
+    /// <summary>The timeline to follow, which must contain the backup; null for the backup's own.</summary>
+    internal Timeline? Timeline { get; init; }
+
+    /// <summary>Whether it is the end of the archive.</summary>
+    public bool IsLast => Index is null && TimeMs is null;
 
     /// <summary>The state after an entry.</summary>
     public static PointInTimeTarget At(long index) => new(index, null);

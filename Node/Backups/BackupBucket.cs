@@ -55,8 +55,8 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
         return await _lock.TryEnterAsync(cancellationToken);
     }
 
-    public async Task<IEnumerable<string>> ListObjectsAsync(CancellationToken cancellationToken) =>
-        await Store.ListAsync(BackupObject.Folder, cancellationToken);
+    public async Task<Dictionary<string, long?>> ListObjectsAsync(CancellationToken cancellationToken) =>
+        (await Store.ListWithSizesAsync(BackupObject.Folder, cancellationToken)).DistinctBy(found => found.Name).ToDictionary();
 
     public async Task<long> WriteAsync(string name, long bytes, Func<Stream, Task> write, CancellationToken cancellationToken)
     {
@@ -72,8 +72,22 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
             return null;
         }
 
-        await new ObjectDownload(Store, name, found).SaveAsync(download, onProgress: null, cancellationToken);
-        return download;
+        // A wrong checksum means either a bad transfer or a damaged object. Only the latter happens twice.
+        for (var isRepeated = false; ; isRepeated = true)
+        {
+            try
+            {
+                await new ObjectDownload(Store, name, found).SaveAsync(download, onProgress: null, cancellationToken);
+                return download;
+            }
+            catch (ObjectStoreException e) when (e.IsDamage)
+            {
+                if (isRepeated)
+                {
+                    throw new InvalidDataException("Its checksum is wrong in the store.", e);
+                }
+            }
+        }
     }
 
     public async Task DeleteAsync(IEnumerable<string> names, CancellationToken cancellationToken)

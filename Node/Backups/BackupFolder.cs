@@ -43,7 +43,13 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
         }
     }
 
-    public Task<IEnumerable<string>> ListObjectsAsync(CancellationToken cancellationToken) => Task.FromResult(Files(BackupObject.Folder));
+    public Task<Dictionary<string, long?>> ListObjectsAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(
+            new DirectoryInfo(PathOf(BackupObject.Folder))
+                .EnumerateFiles()
+                .Where(file => file.Exists)
+                .ToDictionary(file => BackupObject.Folder + file.Name, file => (long?)file.Length)
+        );
 
     public Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken)
     {
@@ -53,9 +59,24 @@ internal sealed class BackupFolder(string path, BackupKeys? keys = null) : IBack
             File.OpenHandle(PathOf(name)).Dispose();
             return Task.FromResult<string?>(PathOf(name));
         }
-        catch (FileNotFoundException)
+        catch (Exception e) when (e is FileNotFoundException || (e is DirectoryNotFoundException && Directory.Exists(Name)))
         {
             return Task.FromResult<string?>(null);
+        }
+    }
+
+    /// <summary>Whether a file is there, but cannot be read to its end. False if the whole folder fails, which may be temporary.</summary>
+    public bool IsUnreadable(string name)
+    {
+        try
+        {
+            using var file = File.OpenRead(PathOf(name));
+            file.CopyTo(Stream.Null);
+            return false;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return Path.Exists(PathOf(name));
         }
     }
 

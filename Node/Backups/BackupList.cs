@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Encryption;
 
 namespace DistDb.Node.Backups;
 
@@ -22,7 +23,18 @@ internal sealed record ListedDatabase(
     long CopyIndex,
     BackupObject? Object = null,
     BackupGap? Gap = null
-);
+)
+{
+    /// <inheritdoc cref="BackupDescription.Origin"/>
+    public DatabaseOrigin? Origin { get; init; }
+}
+
+/// <summary>An object that a scheduled backup has found to be missing or damaged. Earlier lists still name it.</summary>
+/// <param name="Object">Its <see cref="BackupObject.Name"/>.</param>
+/// <param name="Owner">Its database, or <see cref="TokenFile.Name"/>.</param>
+/// <param name="Reason">What is wrong with it, as a sentence.</param>
+/// <param name="FoundAt">When that was noticed.</param>
+internal sealed record DamagedObject(string Object, string Owner, string Reason, DateTimeOffset FoundAt);
 
 /// <summary>The backup of a database has failed. The archive after an earlier entry must make up for that.</summary>
 /// <param name="Index">The entry as of which its object is valid; without an object, the one before its creation.</param>
@@ -38,6 +50,10 @@ internal sealed record BackupGap(long Index, long TimeMs, string Reason)
 
     /// <summary>The <see cref="BackupList.UploadIndex"/> at <see cref="Index"/>; 0 if there is no earlier backup that knows it.</summary>
     public long? UploadIndex { get; init; }
+
+    /// <inheritdoc cref="Replication.Transfers.DatabaseVersion.IsLost"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsLost { get; init; }
 }
 
 /// <summary>
@@ -63,14 +79,61 @@ internal sealed partial record BackupList(
     /// <inheritdoc cref="Replication.Transfers.IBackupSnapshot.UploadIndex"/>
     public long? UploadIndex { get; init; }
 
+    /// <summary>When the shared objects were checked for this backup. The next check continues from there.</summary>
+    public DateTimeOffset? CheckedAt { get; init; }
+
+    /// <summary>
+    /// The damaged objects of earlier lists. Each is remembered until those lists expire, so that no later one inherits it.
+    /// </summary>
+    public IReadOnlyList<DamagedObject>? Damaged { get; init; }
+
+    /// <summary>All its objects, each with its database or <see cref="TokenFile.Name"/>.</summary>
+    [JsonIgnore]
+    public IEnumerable<(string Owner, BackupObject Object)> Contents =>
+        Databases.Where(one => one.Object is not null).Select(one => (one.Name, one.Object!)).Append((TokenFile.Name, Tokens));
+
     /// <summary>The names of all its objects.</summary>
     [JsonIgnore]
-    public IEnumerable<string> Objects => Databases.Select(database => database.Object?.Name).OfType<string>().Append(Tokens.Name);
+    public IEnumerable<string> Objects => Contents.Select(content => content.Object.Name);
 
     /// <summary>The entry after which it needs the archive.</summary>
     [JsonIgnore]
     public long OldestIndex =>
         Math.Min(UploadIndex ?? Point.Index, Databases.Min(one => one.Gap?.UploadIndex ?? one.Gap?.Index) ?? Point.Index);
+
+    /// <summary>Reads a list from a target.</summary>
+    /// <param name="keys">The keys, or null.</param>
+    /// <param name="isTrusted">Whether its objects will be used. Then it must be encrypted if the keys demand that.</param>
+    /// <param name="folder">A folder for temporary files; created if necessary.</param>
+    /// <exception cref="InvalidDataException">It is missing or damaged, or its key is missing.</exception>
+    /// <exception cref="IOException">The store or the disk failed.</exception>
+    public static async Task<BackupList> FetchAsync(
+        IBackupTarget target,
+        BackupName name,
+        BackupKeys? keys,
+        bool isTrusted,
+        string folder,
+        CancellationToken cancellation
+    )
+    {
+        var plain = Path.Combine(Directory.CreateDirectory(folder).FullName, Guid.NewGuid().ToString("n"));
+        var download = plain + ".download";
+        try
+        {
+            var stored = await target.FetchAsync($"{name}", download, cancellation) ?? throw new InvalidDataException("It is missing.");
+            var path = EncryptedFile.Decrypt(stored, plain, isTrusted || EncryptedFile.HasSignature(stored) ? keys : null, cancellation);
+            return Read(path) ?? throw new InvalidDataException("It is damaged.");
+        }
+        catch (InvalidDataException e)
+        {
+            throw new InvalidDataException($"{name} cannot be read. {e.Message}", e);
+        }
+        finally
+        {
+            File.Delete(download);
+            File.Delete(plain);
+        }
+    }
 
     /// <summary>Reads a file that is not encrypted; null if it is another kind of file.</summary>
     /// <exception cref="InvalidDataException">It is damaged, or of a later version.</exception>
@@ -111,6 +174,15 @@ internal sealed partial record BackupList(
             throw new InvalidDataException($"The list is invalid: {e.Message}", e);
         }
     }
+
+    /// <summary>Describes the object of a database: as of its list's <see cref="Point"/>, or of the start of its gap.</summary>
+    public static BackupDescription Describe(BackupDescription point, ListedDatabase database) =>
+        (database.Gap is { } gap ? point with { Index = gap.Index, TimeMs = gap.TimeMs, LastWrite = null } : point) with
+        {
+            Database = database.Name,
+            ForeignKeys = database.ForeignKeys,
+            Origin = database.Origin,
+        };
 
     /// <summary>The content of its file.</summary>
     public byte[] ToBytes()

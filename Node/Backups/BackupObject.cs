@@ -14,6 +14,9 @@ internal sealed record BackupObject(string Name, string Sha256)
 
     private const int RandomDigits = 16;
 
+    /// <summary>Its size in the target, after encryption; null if DistDb 0.5 has written it.</summary>
+    public long? Bytes { get; init; }
+
     /// <summary>Several small objects at a time hide the delays of a store. Each needs room on the disk, and a buffer.</summary>
     public static ParallelOptions Transfers(CancellationToken cancellation) =>
         new() { MaxDegreeOfParallelism = 4, CancellationToken = cancellation };
@@ -34,38 +37,73 @@ internal sealed record BackupObject(string Name, string Sha256)
             ? BackupName.TryParse($"{backup}.list")
             : null;
 
+    /// <summary>
+    /// Whether a failure to read an object or a list is caused by that file itself: by its content, a bad sector or its permissions. Such a
+    /// failure must not stop the restore of the other databases. Others, such as a full disk, may not happen in the next attempt.
+    /// </summary>
+    public static bool IsDamage(Exception error, IBackupTarget target, string name) =>
+        error is InvalidDataException
+        || (error is IOException or UnauthorizedAccessException && target is BackupFolder folder && folder.IsUnreadable(name));
+
     /// <summary>Saves its content in a new file, and checks it.</summary>
     /// <param name="keys">The keys, or null.</param>
     /// <exception cref="InvalidDataException">The object is missing or damaged, or its key is missing. No file is left.</exception>
     /// <exception cref="IOException">The store or the disk failed.</exception>
-    public async Task SaveAsync(IBackupTarget target, string path, BackupKeys? keys, CancellationToken cancellation)
+    public Task SaveAsync(IBackupTarget target, string path, BackupKeys? keys, CancellationToken cancellation) =>
+        ReadAsync(target, path, keys, isKept: true, cancellation);
+
+    /// <summary>Reads and checks its content. A file in a folder is read in place, unless it must be decrypted.</summary>
+    /// <param name="folder">An existing folder for temporary files.</param>
+    /// <param name="keys">The keys, or null.</param>
+    /// <returns>Why the object cannot be used, as a sentence; null if it is intact.</returns>
+    /// <exception cref="IOException">The store or the disk failed.</exception>
+    public async Task<string?> FindDamageAsync(IBackupTarget target, string folder, BackupKeys? keys, CancellationToken cancellation)
+    {
+        var path = Path.Combine(folder, Guid.NewGuid().ToString("n"));
+        try
+        {
+            await ReadAsync(target, path, keys, isKept: false, cancellation);
+            return null;
+        }
+        catch (InvalidDataException e)
+        {
+            return e.Message;
+        }
+        finally
+        {
+            TemporaryFile.Delete(path);
+        }
+    }
+
+    private async Task ReadAsync(IBackupTarget target, string path, BackupKeys? keys, bool isKept, CancellationToken cancellation)
     {
         var download = path + ".download";
         try
         {
             var stored = await target.FetchAsync(Name, download, cancellation) ?? throw new InvalidDataException("It is missing.");
-            if (EncryptedFile.Decrypt(stored, path, keys, cancellation) is var plain && plain == download)
+            var plain = EncryptedFile.Decrypt(stored, path, keys, cancellation);
+            if (plain == download)
             {
-                File.Move(download, path);
+                File.Move(download, plain = path);
             }
-            else if (plain != path)
+            else if (plain != path && isKept)
             {
-                CountedFile.Copy(plain, path);
+                CountedFile.Copy(stored, plain = path);
             }
 
-            if (await HashAsync(path, cancellation) != Sha256)
+            if (await HashAsync(plain, cancellation) != Sha256)
             {
                 throw new InvalidDataException("Its checksum is wrong.");
             }
         }
-        catch (InvalidDataException e)
+        catch (Exception e) when (IsDamage(e, target, Name))
         {
             File.Delete(path);
             throw new InvalidDataException($"The file {Name} cannot be used. {e.Message}", e);
         }
         finally
         {
-            File.Delete(download);
+            TemporaryFile.Delete(download);
         }
     }
 

@@ -14,6 +14,8 @@ internal static class BackupReader
     /// <summary>Saves databases as <c>&lt;database&gt;.db</c>, and checks them. Damage in other databases is ignored if possible.</summary>
     /// <param name="folder">An existing folder for the files; null to only check them.</param>
     /// <param name="includes">Selects the databases by their names, and the tokens by <see cref="TokenFile.Name"/>.</param>
+    /// <param name="damaged">Receives each selected file with a wrong checksum, and the reason. It is not saved, and the others are.
+    /// If this is null, such a file fails the whole call.</param>
     /// <returns>The names of all databases in the archive.</returns>
     /// <exception cref="InvalidDataException">The file is damaged, or not a backup archive.</exception>
     /// <exception cref="IOException">A file cannot be read or written.</exception>
@@ -21,7 +23,8 @@ internal static class BackupReader
         string path,
         string? folder,
         Func<string, bool> includes,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        Action<string, string>? damaged = null
     )
     {
         await using var reader = new TarReader(File.OpenRead(path));
@@ -36,11 +39,11 @@ internal static class BackupReader
                 var name = NameOf(entry.Name);
                 if (missing.Remove(name))
                 {
-                    using var file = folder is null ? Stream.Null : new CountedFile(Path.Combine(folder, entry.Name));
-                    var sum = await CopyAsync(entry.DataStream ?? Stream.Null, file, cancellation);
-                    if (!sum.AsSpan().SequenceEqual(sums[name]))
+                    var saved = folder is null ? null : Path.Combine(folder, entry.Name);
+                    if (!await TrySaveAsync(entry, saved, sums[name], cancellation))
                     {
-                        throw new InvalidDataException($"the checksum of \"{name}\" is wrong.");
+                        var reason = $"the checksum of \"{name}\" is wrong.";
+                        (damaged ?? throw new InvalidDataException(reason))(name, $"The file is damaged: {reason}");
                     }
                 }
             }
@@ -78,6 +81,26 @@ internal static class BackupReader
         }
 
         return sums.Keys.Any(name => name != TokenFile.Name) ? sums : throw new InvalidDataException("it has no database.");
+    }
+
+    /// <summary>Saves an entry if its checksum is right.</summary>
+    /// <param name="path">The file to create; null to only check the entry.</param>
+    private static async Task<bool> TrySaveAsync(TarEntry entry, string? path, byte[] checksum, CancellationToken cancellation)
+    {
+        using (var file = path is null ? Stream.Null : new CountedFile(path))
+        {
+            if ((await CopyAsync(entry.DataStream ?? Stream.Null, file, cancellation)).AsSpan().SequenceEqual(checksum))
+            {
+                return true;
+            }
+        }
+
+        if (path is not null)
+        {
+            File.Delete(path);
+        }
+
+        return false;
     }
 
     /// <summary>Copies a stream, and returns its SHA-256.</summary>

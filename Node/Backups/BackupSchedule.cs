@@ -1,19 +1,20 @@
+using System.Collections.Concurrent;
+using DistDb.Node.Archive;
 using DistDb.Node.Commands;
-using DistDb.Node.Platform;
+using DistDb.Node.Disk;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Replication.Transfers;
 
 namespace DistDb.Node.Backups;
 
 /// <summary>
-/// Creates a backup of all databases at a fixed interval. The interval starts with the cluster's newest backup in the target, so that
-/// restarts do not delay the next one, and a restored or recovered cluster makes one at once. Failures are logged, and the backup is tried
-/// again later.
+/// Creates a backup of all databases at a fixed interval. The interval starts with the timeline's newest backup in the target, so that
+/// restarts do not delay the next one, and a new timeline gets one at once. Failures are logged, and the backup is tried again later.
 /// </summary>
 /// <param name="options">The interval and the backups to keep.</param>
 /// <param name="target">Where to store the backups; disposed with this object.</param>
 /// <param name="store">Writes to that target.</param>
-/// <param name="clusterId">The cluster's id; empty until the node knows it.</param>
+/// <param name="timelines">Knows the cluster's timeline, and compares it with the backups.</param>
 /// <param name="isReady">Whether the node is ready, so that its data is worth a backup.</param>
 /// <param name="pin">Takes a snapshot of all databases, like <see cref="DatabaseBackups.PinAsync"/>.</param>
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
@@ -22,7 +23,7 @@ internal sealed partial class BackupSchedule(
     BackupScheduleOptions options,
     IBackupTarget target,
     BackupStore store,
-    Func<Guid> clusterId,
+    ITimelineGuard timelines,
     Func<bool> isReady,
     Func<CancellationToken, Task<(IBackupSnapshot? Snapshot, Failure? Failure)>> pin,
     string workFolder,
@@ -36,29 +37,53 @@ internal sealed partial class BackupSchedule(
     /// </summary>
     private const int ReadyLooksMax = 30;
 
-    /// <summary>Longest single delay. Timers are limited to a few weeks.</summary>
-    private static readonly TimeSpan _waitMax = TimeSpan.FromDays(1);
+    /// <summary>How often the target is listed between two backups, to notice other writers and the reports of other nodes.</summary>
+    private static readonly TimeSpan _lookInterval = TimeSpan.FromMinutes(1);
+
+    /// <summary>How long a damaged object is reported after it was stored again.</summary>
+    private static readonly TimeSpan _damageReportDuration = TimeSpan.FromDays(1);
 
     private static readonly TimeSpan _readyPollInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _retryIntervalMax = TimeSpan.FromMinutes(5);
 
     private readonly ILogger _logger = logger;
+    private readonly DateTimeOffset _startedAt = time.GetUtcNow();
     private BackupName? _newest;
     private volatile FailureStatus? _lastFailure;
     private long _nextAtMs;
 
-    // The cluster's best list in the target, whichever node has made it. Its content is null if it cannot be read.
+    // The timeline's best list in the target, whichever node has made it. Its content is null if it cannot be read.
     private (BackupName? Name, BackupList? Content) _list;
     private volatile FailureStatus? _gaps;
+    private volatile IReadOnlyList<DamagedObject> _damaged = [];
+
+    // The objects that a restore could not read. The next backup reads them back.
+    private readonly ConcurrentDictionary<string, byte> _suspects = [];
+
+    // The other timelines that write to the target now, and all that were ever reported.
+    private volatile IReadOnlyList<string> _otherWriters = [];
+    private readonly HashSet<string> _reportedWriters = [];
+
+    // Another cluster must soon see a new backup of this one, or it takes this one for its dead ancestor.
+    private DateTimeOffset? _signOfLifeDueAt;
+
+    // The timeline at the last look at the target, and whether its newest backup could be compared with the log.
+    private (Guid Timeline, bool IsCompared) _looked;
 
     /// <summary>Whether the cluster waits for its first data, without which no backup is made.</summary>
     public Func<bool> AwaitsRestore { get; init; } = () => false;
 
-    /// <summary>Deletes the archived log before an entry; null to keep it.</summary>
-    public Func<long, CancellationToken, Task>? PruneArchive { get; init; }
+    /// <inheritdoc cref="Lineage.LacksMain"/>
+    public Func<bool> LacksMain { get; init; } = () => false;
+
+    /// <summary>Whether the archive is still being compared with the log. It finds the exact point of a branch, so it goes first.</summary>
+    public Func<bool> IsCheckingArchive { get; init; } = () => false;
+
+    /// <summary>Deletes a timeline's archived log before an entry; null to keep it.</summary>
+    public Func<Guid, long, CancellationToken, Task>? PruneArchive { get; init; }
 
     /// <summary>
-    /// The time of the cluster's newest backup in the target, as far as this node knows; null if there is none.
+    /// The time of the timeline's newest backup in the target, as far as this node knows; null if there is none.
     /// </summary>
     public DateTimeOffset? NewestAt => Volatile.Read(ref _newest)?.MadeAt;
 
@@ -68,11 +93,31 @@ internal sealed partial class BackupSchedule(
     /// <summary>The last failure since the node's start, or the databases that the newest backup lacks; or null. Thread safe.</summary>
     public FailureStatus? LastFailure => _lastFailure is { IsResolved: false } failure ? failure : _gaps ?? _lastFailure;
 
+    /// <summary>The databases whose objects were found to be damaged within the last day, and were stored again. Thread safe.</summary>
+    public IReadOnlyList<string> RecentlyDamaged =>
+        [.. _damaged.Where(one => time.GetUtcNow() - one.FoundAt < _damageReportDuration).Select(one => one.Owner).Distinct()];
+
+    /// <summary>The <see cref="Timeline.ShortId"/>s of other clusters that write to the same target. Thread safe.</summary>
+    public IReadOnlyList<string> OtherWriters => _otherWriters;
+
     /// <summary>The time of the next attempt; in the past during one, and null before the first. Thread safe.</summary>
     public DateTimeOffset? NextAt => Volatile.Read(ref _nextAtMs) is > 0 and var ms ? DateTimeOffset.FromUnixTimeMilliseconds(ms) : null;
 
+    /// <summary>Whether a database is back that the newest list calls lost. No restore could bring it back until the next backup.</summary>
+    private bool HasRegainedMain => _gaps is not null && _list.Content!.Databases.Any(one => one.Gap?.IsLost == true) && !LacksMain();
+
     /// <summary>Delay before the next attempt after a failure.</summary>
     private TimeSpan RetryInterval => options.Interval < _retryIntervalMax ? options.Interval : _retryIntervalMax;
+
+    /// <summary>Makes a backup at once if the newest list names one of these objects, and stores it again if it is damaged.</summary>
+    /// <param name="objects">The names of objects that a restore could not use. Thread safe.</param>
+    public void Suspect(IEnumerable<string> objects)
+    {
+        foreach (var name in objects)
+        {
+            _suspects[name] = 0;
+        }
+    }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -80,16 +125,7 @@ internal sealed partial class BackupSchedule(
         {
             while (true)
             {
-                var due = await FindDueAsync(stoppingToken);
-                Volatile.Write(ref _nextAtMs, (due ?? time.GetUtcNow()).ToUnixTimeMilliseconds());
-                while (due is { } at && time.GetUtcNow() is var now && at > now)
-                {
-                    // The target responds and has a recent backup, possibly of another node.
-                    _lastFailure = FailureStatus.Resolve(_lastFailure);
-                    await Task.Delay(at - now < _waitMax ? at - now : _waitMax, time, stoppingToken);
-                }
-
-                if (due is null || !await TryBackUpAsync(stoppingToken))
+                if (!await TryWaitUntilDueAsync(stoppingToken) || !await TryBackUpAsync(stoppingToken))
                 {
                     Volatile.Write(ref _nextAtMs, (time.GetUtcNow() + RetryInterval).ToUnixTimeMilliseconds());
                     await Task.Delay(RetryInterval, time, stoppingToken);
@@ -112,13 +148,42 @@ internal sealed partial class BackupSchedule(
     private static bool IsStop(Exception e, CancellationToken cancellationToken) =>
         e is OperationCanceledException && cancellationToken.IsCancellationRequested;
 
+    /// <summary>Waits for the next backup, and watches the target meanwhile. False if the target cannot be used, which is logged.</summary>
+    private async Task<bool> TryWaitUntilDueAsync(CancellationToken cancellationToken)
+    {
+        var (due, lookedAt) = (await FindDueAsync(cancellationToken), time.GetTimestamp());
+        while (due is { } at)
+        {
+            Volatile.Write(ref _nextAtMs, at.ToUnixTimeMilliseconds());
+            var left = at - time.GetUtcNow();
+            if (left <= TimeSpan.Zero)
+            {
+                return true;
+            }
+
+            // The target responds and has a recent backup, possibly of another node.
+            _lastFailure = FailureStatus.Resolve(_lastFailure);
+            await Task.Delay(left < _readyPollInterval ? left : _readyPollInterval, time, cancellationToken);
+            var hasNews =
+                timelines.Current?.Id != _looked.Timeline || !_suspects.IsEmpty || HasRegainedMain || (!_looked.IsCompared && isReady());
+            if (at > time.GetUtcNow() && (hasNews || time.GetElapsedTime(lookedAt) >= _lookInterval))
+            {
+                // Never later than planned: while the newest backup is in the future, each look would postpone the next one.
+                (due, lookedAt) = (await FindDueAsync(cancellationToken), time.GetTimestamp());
+                due = due > at ? at : due;
+            }
+        }
+
+        return false;
+    }
+
     /// <summary>The time of the next backup; null if the target cannot be used, which is logged.</summary>
     private async Task<DateTimeOffset?> FindDueAsync(CancellationToken cancellationToken)
     {
         try
         {
             await target.PrepareAsync(cancellationToken);
-            while (clusterId() == Guid.Empty)
+            while (timelines.Current is null)
             {
                 await Task.Delay(_readyPollInterval, time, cancellationToken);
             }
@@ -132,22 +197,84 @@ internal sealed partial class BackupSchedule(
         }
     }
 
-    /// <summary>Returns the time from which the interval counts; null if the cluster has no backup.</summary>
+    /// <summary>Looks at the target, and returns the time from which the interval counts; null if the timeline has no backup.</summary>
     private async Task<DateTimeOffset?> FindNewestAsync(CancellationToken cancellationToken)
     {
         var backups = await target.ListAsync(cancellationToken);
-        Volatile.Write(ref _newest, backups.Where(b => !b.IsOfOtherCluster(clusterId())).MaxBy(b => b.MadeAt));
+        var timeline = timelines.Current ?? throw new IOException("This node is still replaying its log");
+        var own = backups.Where(backup => backup.IsOf(timeline)).ToList();
+        Volatile.Write(ref _newest, own.MaxBy(b => b.MadeAt));
         if (NewestAt > _lastFailure?.At && NewestAt <= time.GetUtcNow())
         {
             // Another node has made a backup since. This one may never get the lock.
             _lastFailure = FailureStatus.Resolve(_lastFailure);
         }
 
-        await ReadListAsync([.. backups.Where(b => b.IsList && !b.IsOfOtherCluster(clusterId()))], cancellationToken);
+        await ReadListAsync(own.FindAll(backup => backup.IsList), cancellationToken);
+        _looked = (timeline.Id, await CompareAsync(timeline, own.FindAll(backup => backup.Timeline is not null), cancellationToken));
+        if (timelines.Current?.Id != timeline.Id)
+        {
+            return await FindNewestAsync(cancellationToken);
+        }
 
-        // After a repair, the next backup is due at once. It only needs another second for its name.
-        var isSuspect = _list.Content?.Databases.Any(store.IsSuspect) == true;
-        return isSuspect ? NewestAt - options.Interval + TimeSpan.FromSeconds(1) : NewestAt;
+        NoteOtherWriters(backups, timeline);
+        foreach (var name in _suspects.Keys.Except(_list.Content?.Objects ?? []))
+        {
+            _suspects.TryRemove(name, out _);
+        }
+
+        // These backups are due at once. They only need another second for their names.
+        var isUrgent =
+            _list.Content?.Databases.Any(store.IsSuspect) == true || !_suspects.IsEmpty || HasRegainedMain || NewestAt <= _signOfLifeDueAt;
+        return isUrgent ? NewestAt - options.Interval + TimeSpan.FromSeconds(1) : NewestAt;
+    }
+
+    /// <summary>
+    /// Begins a new timeline if the newest backup has writes that the cluster lacks, because its nodes run on old copies of their
+    /// directories. Otherwise the next backup would share objects with another history, and a restore would prefer the old backup.
+    /// </summary>
+    /// <param name="own">The timeline's backups, oldest first.</param>
+    /// <returns>False if this node cannot tell yet.</returns>
+    private async Task<bool> CompareAsync(Timeline timeline, List<BackupName> own, CancellationToken cancellationToken)
+    {
+        if (own is not [.., var newest] || await ContainsAsync(newest) is var isContained && isContained == true)
+        {
+            return true;
+        }
+
+        if (isContained is null || IsCheckingArchive())
+        {
+            return false;
+        }
+
+        var common = timelines.BaseIndex;
+        foreach (var backup in Enumerable.Reverse(own).Skip(1).TakeWhile(backup => backup.Index > common))
+        {
+            if (await ContainsAsync(backup) == true)
+            {
+                common = backup.Index;
+            }
+        }
+
+        await timelines.BranchAsync(timeline, common, BackupSource.LocationIn(target.Name, newest), cancellationToken);
+        return false;
+
+        async Task<bool?> ContainsAsync(BackupName backup)
+        {
+            var list = backup == _list.Name || !backup.IsList ? _list.Content : await TryReadAsync(backup, cancellationToken);
+            var lastWrite = backup.IsList && list?.Point.Index == backup.Index ? list.Point.LastWrite : null;
+            return await timelines.ContainsAsync(backup.Index, lastWrite, cancellationToken);
+        }
+    }
+
+    private void NoteOtherWriters(IReadOnlyList<BackupName> backups, Timeline timeline)
+    {
+        _otherWriters = BackupRetention.FindOtherWriters(backups, timeline, options, _startedAt, time.GetUtcNow());
+        foreach (var other in _otherWriters.Where(_reportedWriters.Add))
+        {
+            LogOtherWriter(other, target.Name, timeline.ShortId);
+            _signOfLifeDueAt = backups.Where(backup => backup.Timeline == other).Max(backup => backup.MadeAt);
+        }
     }
 
     /// <summary>Reads the newest list that can be read. An older one still has the last good object of a database that fails.</summary>
@@ -161,18 +288,25 @@ internal sealed partial class BackupSchedule(
         BackupList? content = null;
         for (var i = lists.Count - 1; i >= 0 && content is null; i--)
         {
-            try
-            {
-                content = await store.ReadAsync(lists[i], isTrusted: true, cancellationToken);
-            }
-            catch (InvalidDataException e)
-            {
-                LogListUnused(e.Message);
-            }
+            content = await TryReadAsync(lists[i], cancellationToken);
         }
 
         _list = (lists.LastOrDefault(), content);
         _gaps = content?.DescribeGaps() is { } gaps ? new(lists[^1].MadeAt, gaps, IsResolved: false) : null;
+        _damaged = content?.Damaged ?? [];
+    }
+
+    private async Task<BackupList?> TryReadAsync(BackupName list, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await store.ReadAsync(list, isTrusted: true, cancellationToken);
+        }
+        catch (InvalidDataException e)
+        {
+            LogListUnused(e.Message);
+            return null;
+        }
     }
 
     private DateTimeOffset NextAfter(DateTimeOffset? newest)
@@ -209,6 +343,18 @@ internal sealed partial class BackupSchedule(
                 return true;
             }
 
+            // Before the snapshot, which keeps write-ahead logs growing while it is open.
+            var (suspects, checkedAt) = (_suspects.Keys, time.GetUtcNow());
+            var damaged = _list is ({ } listName, { } previous)
+                ? await store.FindDamageAsync(
+                    previous,
+                    listName.MadeAt,
+                    checkedAt,
+                    options.VerificationPeriod,
+                    [.. suspects],
+                    cancellationToken
+                )
+                : [];
             Directory.CreateDirectory(folder);
             var (snapshot, failure) = await pin(cancellationToken);
             using var pinned = snapshot;
@@ -221,24 +367,33 @@ internal sealed partial class BackupSchedule(
             // A restore relies on the name's time, so it must not be before the last entry's, even if this node's clock is slow.
             var name = BackupName.Of(snapshot.Databases[0].Backup) with { IsList = true };
             name = time.GetUtcNow() is var now && now > name.MadeAt ? name with { MadeAt = now } : name;
-            var existing = await target.ListAsync(cancellationToken);
-            if (existing.LastOrDefault(b => b.Cluster is not null && b.Cluster == name.Cluster) is { } best && best.Index > name.Index)
+            if (!_looked.IsCompared)
             {
-                var reason =
-                    $"{best} has later entries than this cluster, which is at entry {name.Index}. If the nodes were started "
-                    + "with older copies of their folders, restore that backup, or move the backups to another place";
-                ReportFailure(reason);
-                return false;
+                // The snapshot shows that this node has caught up, so the comparison can be completed now.
+                await FindNewestAsync(cancellationToken);
             }
 
-            var (list, bytes) = await store.WriteListAsync(snapshot, name, _list.Content, folder, cancellationToken);
+            if (snapshot.Databases[0].Backup.Timeline is not { } timeline || _looked != (timeline.Id, true))
+            {
+                // The timeline has just changed, or is about to.
+                await Task.Delay(_readyPollInterval, time, cancellationToken);
+                return true;
+            }
+
+            var (list, bytes) = await store.WriteListAsync(snapshot, name, _list.Content, (checkedAt, damaged), folder, cancellationToken);
+            suspects.ToList().ForEach(suspect => _suspects.TryRemove(suspect, out var _));
+            damaged.ForEach(one => LogDamaged(one.Owner, one.Reason));
+            LogRemovedNodes(list);
             Volatile.Write(ref _newest, name);
             _lastFailure = FailureStatus.Resolve(_lastFailure);
             var failed = list.Databases.Where(database => database.Gap is not null).ToList();
             failed.ForEach(database => LogGap(database.Name, database.Gap!.Reason.TrimEnd('.')));
             var path = BackupSource.LocationIn(target.Name, name);
             LogMade(snapshot.Databases.Count - failed.Count, path, bytes, name.Index);
-            await DeleteOldAsync(name.Cluster, [.. failed.Select(database => database.Gap!.EarlierBackup)], cancellationToken);
+
+            // While the cluster lacks a database, the backups of its ancestors are the only ones that can bring it back.
+            var owner = failed.Exists(database => database.Gap!.IsLost) ? timeline with { Branch = null } : timeline;
+            await DeleteOldAsync(owner, [.. failed.Select(database => database.Gap!.EarlierBackup)], cancellationToken);
             return true;
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
@@ -249,6 +404,17 @@ internal sealed partial class BackupSchedule(
         finally
         {
             DeleteWork(folder);
+        }
+    }
+
+    /// <summary>Logs which objects a new list has replaced because their nodes were removed from the cluster.</summary>
+    private void LogRemovedNodes(BackupList list)
+    {
+        var orphans = (_list.Content?.Databases ?? []).Where(old => old.Gap is null && !store.IsMember(old.Node));
+        foreach (var ofNode in orphans.IntersectBy(list.Databases.Select(one => one.Name), old => old.Name).GroupBy(old => old.Node))
+        {
+            var names = NameList.Abbreviate([.. ofNode.Select(old => old.Name)]);
+            LogRemovedNode(ofNode.Key, names);
         }
     }
 
@@ -265,7 +431,7 @@ internal sealed partial class BackupSchedule(
         {
             if (Directory.Exists(folder))
             {
-                FileRemoval.DeleteFolder(folder);
+                TemporaryFile.DeleteFolder(folder);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -274,35 +440,25 @@ internal sealed partial class BackupSchedule(
         }
     }
 
-    private async Task DeleteOldAsync(string? cluster, HashSet<string?> needed, CancellationToken cancellationToken)
+    private async Task DeleteOldAsync(Timeline timeline, HashSet<string?> needed, CancellationToken cancellationToken)
     {
         try
         {
             // The newest backup is never too old. If this node was paused since it got the lock, deleting is still safe: the others have
-            // already deleted the same backups. Those of other clusters expire first, whatever their clocks showed.
-            var backups = (await target.ListAsync(cancellationToken)).OrderBy(b => b.Cluster == cluster).ToList();
-
-            // The best backup of another cluster may be the only copy of its data, for example if this one was started empty by mistake.
-            backups.RemoveAll(
-                backups
-                    .Where(b => b.Cluster is not null && b.Cluster != cluster)
-                    .GroupBy(b => b.Cluster)
-                    .Select(own => own.Last())
-                    .ToList()
-                    .Contains
-            );
+            // already deleted the same backups.
+            var backups = BackupRetention.FindOwned(await target.ListAsync(cancellationToken), timeline, options, time.GetUtcNow());
             var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
             var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest).ToList();
             expired.RemoveAll(b => needed.Contains($"{b}"));
             await target.DeleteAsync(expired.Select(b => $"{b}"), cancellationToken);
-            var neededAfter = await store.PruneAsync(cluster, cancellationToken);
+            var neededAfter = await store.PruneAsync(timeline.ShortId, cancellationToken);
             if (PruneArchive is not null && backups.Count > 1)
             {
                 // Count the backups that were just deleted, too: a tar archive does not say which earlier entries an upload needs.
-                await PruneArchive(Math.Min(neededAfter, backups.Min(b => b.Index)), cancellationToken);
+                await PruneArchive(timeline.Id, Math.Min(neededAfter, backups.Min(b => b.Index)), cancellationToken);
             }
 
-            foreach (var other in expired.Select(b => b.Cluster).Except([cluster]))
+            foreach (var other in expired.Select(b => b.Timeline).Except([timeline.ShortId]))
             {
                 _ = await store.PruneAsync(other, cancellationToken);
             }
@@ -351,4 +507,28 @@ internal sealed partial class BackupSchedule(
 
     [LoggerMessage(EventId = 807, Level = LogLevel.Warning, Message = "The next backup cannot use the objects of an earlier one: {Reason}")]
     private partial void LogListUnused(string reason);
+
+    [LoggerMessage(
+        EventId = 808,
+        Level = LogLevel.Warning,
+        Message = "Another cluster, with the timeline {Other}, also stores backups in {Target}; this one has the timeline {Timeline}. "
+            + "Neither deletes the backups of the other, but --restore-from now needs --timeline. Give each cluster its own --backup-to "
+            + "and --archive."
+    )]
+    private partial void LogOtherWriter(string other, string target, string timeline);
+
+    [LoggerMessage(
+        EventId = 809,
+        Level = LogLevel.Warning,
+        Message = "The stored backup of {Owner} was damaged, so the new backup does not use it. {Reason} Check the storage of the "
+            + "backups, and run distdb backup --check to see which earlier points can still be restored."
+    )]
+    private partial void LogDamaged(string owner, string reason);
+
+    [LoggerMessage(
+        EventId = 800,
+        Level = LogLevel.Information,
+        Message = "Node {Node} is no longer a member, so the databases that it had backed up were stored again: {Databases}."
+    )]
+    private partial void LogRemovedNode(int node, string databases);
 }

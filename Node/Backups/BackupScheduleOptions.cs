@@ -25,6 +25,18 @@ internal sealed record BackupScheduleOptions(string Target, TimeSpan Interval, i
     /// <summary>The age at which backups are deleted, except the newest; null for no limit. Default null.</summary>
     public TimeSpan? KeptAge { get; init; }
 
+    /// <summary>
+    /// The time in which each shared object is read back once. It is an interval shorter than the time for which backups are kept, so that
+    /// damage is found while a backup from before it still exists.
+    /// </summary>
+    public TimeSpan VerificationPeriod =>
+        TimeSpan.FromSeconds(
+            Math.Max(
+                0,
+                Math.Min(Interval.TotalSeconds * KeptCount, (KeptAge ?? TimeSpan.FromDays(36500)).TotalSeconds) - Interval.TotalSeconds
+            )
+        );
+
     /// <summary>The keys that encrypt the backups; null for none. Default null.</summary>
     public BackupKeys? Keys { get; init; }
 

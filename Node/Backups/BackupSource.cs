@@ -1,4 +1,5 @@
 using DistDb.Node.Archive;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
 using DistDb.Node.ObjectStorage;
@@ -10,36 +11,44 @@ namespace DistDb.Node.Backups;
 /// <param name="Older">The next older backup in its folder, or null.</param>
 internal sealed record BackupSource(string Location, string? Older = null)
 {
-    /// <summary>Finds a backup.</summary>
-    /// <param name="from">A file or a folder with scheduled backups, which may be in an object store.</param>
-    /// <param name="target">Selects the newest backup in the folder before this point; the oldest if there is none.</param>
+    /// <summary>Finds a backup in a folder.</summary>
+    /// <param name="folder">The folder, which may be in an object store.</param>
+    /// <param name="backups">Its backups.</param>
+    /// <param name="target">Selects the newest backup before this point; the oldest if there is none. If it has no timeline, the folder
+    /// must have only one (see <see cref="TimelineSelector"/>).</param>
     /// <exception cref="FileNotFoundException">There is no backup.</exception>
-    /// <exception cref="IOException">The folder cannot be read.</exception>
-    public static async Task<BackupSource> FindAsync(string from, PointInTimeTarget target, CancellationToken cancellation)
+    public static BackupSource Find(string folder, IReadOnlyList<BackupName> backups, PointInTimeTarget target)
     {
-        if (await ListAsync(from, cancellation) is not { } names)
+        var all = target.Timeline is { } timeline ? BackupName.Select(backups, PartsThatReach(timeline, target)) : backups;
+        if (all is not [var oldest, ..])
         {
-            return new(from);
+            throw backups is []
+                ? NoBackupIn(folder)
+                : new FileNotFoundException(
+                    $"There is no backup of the timeline {target.Timeline} in {folder} that can reach {target}. It has backups of "
+                        + $"{NameList.Abbreviate([.. backups.Select(backup => backup.Timeline).OfType<string>().Distinct()])}; to restore "
+                        + "one of these, name its timeline with --timeline."
+                );
         }
 
-        if (BackupName.Find(names) is not [var oldest, ..] all)
-        {
-            throw new FileNotFoundException($"There is no backup (distdb-*.list or distdb-*.tar) in {from}.");
-        }
-
-        // The time in a name is rounded down to a second. An index means an entry of the newest cluster.
-        bool Fits(BackupName backup) =>
-            !(backup.Index > target.Index || backup.MadeAt.AddSeconds(1).ToUnixTimeMilliseconds() > target.TimeMs)
-            && (target.Index is null || backup.Cluster is null || backup.Cluster == all[^1].Cluster);
-
-        var backups = BackupName.Find(all.Where(Fits).Select(b => b.ToString())).DefaultIfEmpty(oldest).ToList();
-        return new(LocationIn(from, backups[^1]), backups is [.., var older, _] ? LocationIn(from, older) : null);
+        var fitting = all.Where(b => !(b.Index > target.Index || b.CompleteAtMs > target.TimeMs)).DefaultIfEmpty(oldest).ToList();
+        return new(LocationIn(folder, fitting[^1]), fitting is [.., var older, _] ? LocationIn(folder, older) : null);
     }
+
+    /// <summary>The error for a folder without any backup.</summary>
+    public static FileNotFoundException NoBackupIn(string folder) =>
+        new($"There is no backup (distdb-*.list or distdb-*.tar) in {folder}.");
+
+    /// <summary>The backups in a folder, which may be in an object store, oldest first; null if the location is a file.</summary>
+    /// <exception cref="FileNotFoundException">It does not exist.</exception>
+    /// <exception cref="IOException">The folder cannot be read.</exception>
+    public static async Task<IReadOnlyList<BackupName>?> ListFolderAsync(string from, CancellationToken cancellation) =>
+        await ListAsync(from, cancellation) is { } names ? BackupName.Find(names) : null;
 
     /// <summary>The backups in a folder, which may be in an object store, oldest first.</summary>
     /// <exception cref="IOException">The folder cannot be read.</exception>
     public static async Task<IReadOnlyList<BackupName>> ListBackupsAsync(string folder, CancellationToken cancellation) =>
-        BackupName.Find(await ListAsync(folder, cancellation) ?? []);
+        await ListFolderAsync(folder, cancellation) ?? [];
 
     /// <summary>The path or URL of a backup in a folder.</summary>
     public static string LocationIn(string folder, BackupName backup) =>
@@ -116,6 +125,22 @@ internal sealed record BackupSource(string Location, string? Older = null)
     public string DescribeFailure(string reason) =>
         $"{Location} cannot be used: {reason.TrimEnd('.')}."
         + (Older is null ? "" : $" To restore the next older backup, name it: {Older}.");
+
+    /// <summary>
+    /// The timelines whose backups can be rolled forward to a target. A cluster that was restored has a new log, so the backups from before
+    /// that lead neither to one of its entries, nor to a time after its start.
+    /// </summary>
+    private static IEnumerable<TimelinePart> PartsThatReach(Timeline timeline, PointInTimeTarget target)
+    {
+        foreach (var part in timeline.Parts)
+        {
+            yield return part;
+            if (part.Timeline.Branch is { SharesLog: false } branch && (target.Index is not null || target.TimeMs >= branch.TimeMs))
+            {
+                yield break;
+            }
+        }
+    }
 
     /// <summary>The names in a folder; null if it is a file.</summary>
     private static async Task<IEnumerable<string>?> ListAsync(string from, CancellationToken cancellation)

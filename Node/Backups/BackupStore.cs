@@ -6,6 +6,7 @@ using DistDb.Node.Database.Comparison;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
+using DistDb.Node.ObjectStorage;
 using DistDb.Node.Replication.Transfers;
 
 namespace DistDb.Node.Backups;
@@ -20,57 +21,94 @@ namespace DistDb.Node.Backups;
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
 internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int node, Func<string, long> copyIndexOf, string workFolder)
 {
-    /// <summary>
-    /// Each object is written again once a week, so that a damaged one does not spoil all backups of its database for long.
-    /// </summary>
+    /// <summary>Each object is written again once a week, so that no backup depends on a very old file.</summary>
     private const long RenewalS = 7 * 24 * 60 * 60;
 
-    /// <summary>Reads a list.</summary>
-    /// <param name="isTrusted">Whether its objects will be used. Then it must be encrypted if the keys demand that.</param>
-    /// <exception cref="InvalidDataException">It is missing or damaged, or its key is missing.</exception>
-    public async Task<BackupList> ReadAsync(BackupName name, bool isTrusted, CancellationToken cancellation)
-    {
-        var plain = Path.Combine(Directory.CreateDirectory(workFolder).FullName, Guid.NewGuid().ToString("n"));
-        var download = plain + ".download";
-        try
-        {
-            var stored = await target.FetchAsync($"{name}", download, cancellation) ?? throw new InvalidDataException("It is missing.");
-            var path = EncryptedFile.Decrypt(stored, plain, isTrusted || EncryptedFile.HasSignature(stored) ? keys : null, cancellation);
-            return BackupList.Read(path) ?? throw new InvalidDataException("It is damaged.");
-        }
-        catch (InvalidDataException e)
-        {
-            throw new InvalidDataException($"{name} cannot be read. {e.Message}", e);
-        }
-        finally
-        {
-            File.Delete(download);
-            File.Delete(plain);
-        }
-    }
+    /// <summary>Whether a node is a member of the cluster, as far as this one knows.</summary>
+    public Func<int, bool> IsMember { get; init; } = _ => true;
+
+    /// <inheritdoc cref="BackupList.FetchAsync"/>
+    public Task<BackupList> ReadAsync(BackupName name, bool isTrusted, CancellationToken cancellation) =>
+        BackupList.FetchAsync(target, name, keys, isTrusted, workFolder, cancellation);
 
     /// <summary>
-    /// Whether this node has made an object from a file that it has replaced since, as in a repair. The object may then have wrong rows
-    /// although no entry has changed its database, and no other node knows that.
+    /// Whether an object may have wrong rows although no entry has changed its database. That is so if this node has made it from a file
+    /// that it has replaced since, as in a repair, which no other node knows. It is also so if the object's node was removed: that node
+    /// may have been removed because its files were bad, and it can no longer say so.
     /// </summary>
     public bool IsSuspect(ListedDatabase database) =>
-        database.Gap is null && database.Node == node && copyIndexOf(database.Name) is not 0 and var index && index != database.CopyIndex;
+        database.Gap is null
+        && (
+            database.Node == node
+                ? copyIndexOf(database.Name) is not 0 and var index && index != database.CopyIndex
+                : !IsMember(database.Node)
+        );
+
+    /// <summary>
+    /// Checks the objects that the next backup could share with a list. It compares the sizes of all, and reads a part of them back.
+    /// Without this, one damaged object of an idle database would be passed on from list to list, until all good backups have expired.
+    /// </summary>
+    /// <param name="list">The timeline's newest list.</param>
+    /// <param name="madeAt">The time of that list, in case it does not say when its objects were checked.</param>
+    /// <param name="now">The time of the next backup.</param>
+    /// <param name="period">Each object is read once in this time; zero for each backup.</param>
+    /// <param name="suspects">The names of objects to read in any case.</param>
+    public async Task<List<DamagedObject>> FindDamageAsync(
+        BackupList list,
+        DateTimeOffset madeAt,
+        DateTimeOffset now,
+        TimeSpan period,
+        IReadOnlyCollection<string> suspects,
+        CancellationToken cancellation
+    )
+    {
+        var sizes = await target.ListObjectsAsync(cancellation);
+        var periodS = (long)period.TotalSeconds;
+        ConcurrentBag<DamagedObject> damaged = [];
+        Directory.CreateDirectory(workFolder);
+        await Parallel.ForEachAsync(list.Contents, BackupObject.Transfers(cancellation), async (content, token) =>
+        {
+            var (owner, stored) = content;
+
+            // After a change of the key, all objects are stored again anyway, and the old key may be gone.
+            var isDue =
+                list.Key == keys?.CurrentId
+                && (periodS == 0 || PeriodOf(list.CheckedAt ?? madeAt, owner, periodS) != PeriodOf(now, owner, periodS));
+            var reason =
+                !sizes.TryGetValue(stored.Name, out var bytes) ? $"The file {stored.Name} is missing."
+                : bytes is not null && stored.Bytes is not null && bytes != stored.Bytes
+                    ? $"The file {stored.Name} has {bytes} bytes instead of {stored.Bytes}."
+                : isDue || suspects.Contains(stored.Name) ? await ReadBackAsync(stored, token)
+                : null;
+            if (reason is not null)
+            {
+                damaged.Add(new(stored.Name, owner, reason, now));
+            }
+        });
+        return [.. damaged.OrderBy(one => one.Owner, StringComparer.Ordinal)];
+    }
 
     /// <summary>Writes the objects of the databases that have changed, and then the list. A database that fails gets a gap.</summary>
-    /// <param name="previous">The cluster's newest list, or null.</param>
+    /// <param name="previous">The timeline's newest list, or null.</param>
+    /// <param name="check">When the objects of that list were checked, and which of them are damaged.</param>
     /// <param name="folder">An empty folder for temporary files.</param>
     /// <returns>The list, and the bytes that were stored.</returns>
     public async Task<(BackupList List, long Bytes)> WriteListAsync(
         IBackupSnapshot snapshot,
         BackupName name,
         BackupList? previous,
+        (DateTimeOffset At, IReadOnlyList<DamagedObject> Damaged) check,
         string folder,
         CancellationToken cancellation
     )
     {
-        var point = snapshot.Databases[0].Backup with { Database = DatabaseName.Main.Value, ForeignKeys = true };
-        var (backups, existing) = (await target.ListAsync(cancellation), (await target.ListObjectsAsync(cancellation)).ToHashSet());
-        var earlier = (previous?.Point.ClusterId == point.ClusterId ? previous!.Databases : []).ToDictionary(database => database.Name);
+        var point = snapshot.Databases[0].Backup with { Database = DatabaseName.Main.Value, ForeignKeys = true, Origin = null };
+        previous = previous?.Point.TimelineId == point.TimelineId ? previous : null;
+        var backups = await target.ListAsync(cancellation);
+        var oldestAt = backups.Where(backup => backup.Timeline == name.Timeline).Min(backup => (DateTimeOffset?)backup.MadeAt);
+        List<DamagedObject> damaged = [.. (previous?.Damaged ?? []).Where(one => one.FoundAt > oldestAt).Concat(check.Damaged)];
+        var existing = (await target.ListObjectsAsync(cancellation)).Keys.Except(damaged.Select(one => one.Object)).ToHashSet();
+        var earlier = (previous?.Databases ?? []).ToDictionary(database => database.Name);
         ConcurrentDictionary<string, ListedDatabase> listed = [];
         foreach (var database in snapshot.Databases)
         {
@@ -82,7 +120,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
                 && MayKeep(old.Object, old.Name)
             )
             {
-                listed[database.Name] = old;
+                listed[database.Name] = old with { Origin = database.Backup.Origin };
                 snapshot.Skip(database);
             }
         }
@@ -97,7 +135,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
                 BackupObject.Transfers(cancellation),
                 BackUpAsync
             );
-            await FindEarlierAsync(snapshot, listed, backups.Where(backup => backup.Cluster == name.Cluster), existing, cancellation);
+            await FindEarlierAsync(snapshot, listed, backups.Where(backup => backup.Timeline == name.Timeline), existing, cancellation);
             TokenFile.Write(folder, snapshot.Tokens);
             var tokens = await StoreAsync(
                 Path.Combine(folder, TokenFile.Name),
@@ -107,8 +145,12 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             var list = new BackupList(point, tokens, [.. snapshot.Databases.Select(database => listed[database.Name])], keys?.CurrentId)
             {
                 UploadIndex = snapshot.UploadIndex,
+                CheckedAt = check.At,
+                Damaged = damaged is [] ? null : damaged,
             };
-            if ((await target.ListAsync(cancellation)).Except(backups).FirstOrDefault(other => other.Cluster == name.Cluster) is { } rival)
+            if (
+                (await target.ListAsync(cancellation)).Except(backups).FirstOrDefault(other => other.Timeline == name.Timeline) is { } rival
+            )
             {
                 // This node was paused, and has lost its lock. The other one may be deleting objects that this list names.
                 throw new IOException($"Another node has made the backup {rival} meanwhile");
@@ -132,11 +174,20 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             kept is not null
             && existing.Contains(kept.Name)
             && (previous!.Key, previous.Point.SqliteVersion) == (keys?.CurrentId, point.SqliteVersion)
-            && WeekOf(BackupObject.OriginOf(kept.Name)!, owner) == WeekOf(name, owner);
+            && PeriodOf(BackupObject.OriginOf(kept.Name)!.MadeAt, owner, RenewalS) == PeriodOf(name.MadeAt, owner, RenewalS);
 
         async ValueTask BackUpAsync(DatabaseVersion database, CancellationToken token)
         {
-            var fresh = new ListedDatabase(database.Name, database.Position, database.Backup.ForeignKeys, node, database.CopyIndex);
+            var fresh = new ListedDatabase(database.Name, database.Position, database.Backup.ForeignKeys, node, database.CopyIndex)
+            {
+                Origin = database.Backup.Origin,
+            };
+            if (database.IsLost)
+            {
+                listed[database.Name] = fresh with { Gap = new(point.Index, point.TimeMs, database.Problem!) { IsLost = true } };
+                return;
+            }
+
             string? path = null;
             try
             {
@@ -180,19 +231,26 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
                 return kept;
             }
 
-            await using var file = new FileStream(path, new FileStreamOptions { Options = FileOptions.DeleteOnClose });
-            written[stored.Name] = await target.WriteAsync(stored.Name, file.Length, stream => file.CopyToAsync(stream, token), token);
-            return stored;
+            try
+            {
+                await using var file = File.OpenRead(path);
+                written[stored.Name] = await target.WriteAsync(stored.Name, file.Length, stream => file.CopyToAsync(stream, token), token);
+                return stored with { Bytes = written[stored.Name] };
+            }
+            finally
+            {
+                TemporaryFile.Delete(path);
+            }
         }
     }
 
-    /// <summary>Deletes a cluster's objects that none of its lists names.</summary>
-    /// <param name="cluster">The <see cref="BackupName.Cluster"/>.</param>
+    /// <summary>Deletes a timeline's objects that none of its lists names.</summary>
+    /// <param name="timeline">The <see cref="BackupName.Timeline"/>.</param>
     /// <returns>The entry after which these lists need the archive; <see cref="long.MaxValue"/> if there are none.</returns>
     /// <exception cref="InvalidDataException">A list cannot be read, so nothing was deleted.</exception>
-    public async Task<long> PruneAsync(string? cluster, CancellationToken cancellation)
+    public async Task<long> PruneAsync(string? timeline, CancellationToken cancellation)
     {
-        var lists = (await target.ListAsync(cancellation)).Where(backup => backup.IsList && backup.Cluster == cluster).ToList();
+        var lists = (await target.ListAsync(cancellation)).Where(backup => backup.IsList && backup.Timeline == timeline).ToList();
         if (lists is not [.., var newest])
         {
             return long.MaxValue;
@@ -200,9 +258,9 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
 
         // Later objects may belong to a backup that is being made, if this node was paused and has lost its lock.
         var unused = (await target.ListObjectsAsync(cancellation))
-            .Where(name =>
+            .Keys.Where(name =>
                 BackupObject.OriginOf(name) is { } origin
-                && origin.Cluster == cluster
+                && origin.Timeline == timeline
                 && (origin.Index, origin.MadeAt).CompareTo((newest.Index, newest.MadeAt)) < 0
             )
             .ToHashSet();
@@ -218,9 +276,9 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
         return oldestIndex;
     }
 
-    /// <summary>Each database's week begins at another time, so that no backup writes all of them.</summary>
-    private static long WeekOf(BackupName backup, string owner) =>
-        (backup.MadeAt.ToUnixTimeSeconds() + XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(owner))) / RenewalS;
+    /// <summary>Each database's period begins at another time, so that no single backup reads or writes all of them.</summary>
+    private static long PeriodOf(DateTimeOffset time, string owner, long periodS) =>
+        (time.ToUnixTimeSeconds() + XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(owner))) / periodS;
 
     /// <summary>A database of an earlier list, with a gap since its last good backup; null if it has no object that exists.</summary>
     private static ListedDatabase? Inherit(ListedDatabase? old, BackupList? list, HashSet<string> existing, string reason)
@@ -238,7 +296,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// Gives each failed database without an object the one of an older list, or else a <see cref="BackupGap.EarlierBackup"/>. The newest
     /// backup may be useless for it, and keeping only that would let its last good one expire.
     /// </summary>
-    /// <param name="backups">The cluster's backups, oldest first.</param>
+    /// <param name="backups">The timeline's backups, oldest first.</param>
     /// <param name="existing">The names of the objects in the target.</param>
     private async Task FindEarlierAsync(
         IBackupSnapshot snapshot,
@@ -248,7 +306,9 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
         CancellationToken cancellation
     )
     {
-        var lacking = snapshot.Databases.Where(one => listed[one.Name].Object is null).ToDictionary(one => one.Name, one => one.Creation);
+        var lacking = snapshot
+            .Databases.Where(one => listed[one.Name].Object is null && !one.IsLost)
+            .ToDictionary(one => one.Name, one => one.Creation);
         string? unreadable = null;
         foreach (var backup in backups.Reverse().TakeWhile(_ => lacking.Count > 0))
         {
@@ -292,6 +352,20 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
         }
     }
 
+    /// <summary>Why an object cannot be used, or null.</summary>
+    private async Task<string?> ReadBackAsync(BackupObject stored, CancellationToken cancellation)
+    {
+        try
+        {
+            return await stored.FindDamageAsync(target, workFolder, keys, cancellation);
+        }
+        catch (IOException e) when (e is not ObjectStoreException { IsTransient: true })
+        {
+            // A bad sector, a missing permission or a full disk must not stop all backups. An object that cannot be checked is replaced.
+            return $"The file {stored.Name} could not be read back: {e.Message}";
+        }
+    }
+
     /// <summary>Writes a list, and withdraws it if an object is gone by now. Returns its size.</summary>
     private async Task<long> PublishAsync(BackupList list, BackupName name, CancellationToken cancellation)
     {
@@ -302,7 +376,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             stream => stream.WriteAsync(content, cancellation).AsTask(),
             cancellation
         );
-        if (list.Objects.Except(await target.ListObjectsAsync(cancellation)).FirstOrDefault() is { } missing)
+        if (list.Objects.Except((await target.ListObjectsAsync(cancellation)).Keys).FirstOrDefault() is { } missing)
         {
             await target.DeleteAsync([$"{name}"], cancellation);
             throw new IOException($"{missing} was deleted during the backup; no other program or lifecycle rule may delete objects");

@@ -3,32 +3,42 @@ using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Encryption;
 
 namespace DistDb.Node.Backups;
 
 /// <summary>
-/// The parts of a backup of all databases that a restore needs, as <c>&lt;database&gt;.db</c> and a <see cref="TokenFile"/>.
+/// The parts of a backup of all databases that a restore needs, as <c>&lt;database&gt;.db</c> and a <see cref="TokenFile"/>. A damaged
+/// object affects only its own database. If another list has an object that can take its place, that one is used.
 /// </summary>
 internal sealed class ExtractedBackup
 {
     private readonly string _folder;
     private readonly string? _only;
 
-    // The wanted databases whose backups had failed, and those whose objects cannot be used, with the reason.
+    // The wanted databases whose files are older than the backup, or missing because their backups had failed.
     private readonly List<ListedDatabase> _behind = [];
-    private readonly ConcurrentDictionary<string, string> _damaged = [];
 
-    private ExtractedBackup(string folder, string? only, BackupDescription point, IReadOnlyList<string> names) =>
-        (_folder, _only, Point, Names) = (folder, only, point, names);
+    // The wanted databases, and the tokens, whose own files cannot be used, with the reason. Those in _behind have an older substitute.
+    private readonly ConcurrentDictionary<string, string> _damaged = [];
+    private readonly List<string> _warnings = [];
+
+    private ExtractedBackup(string folder, string? only) => (_folder, _only) = (folder, only);
 
     /// <summary>The backup's entry, as the description of <c>main</c>.</summary>
-    public BackupDescription Point { get; }
+    public BackupDescription Point { get; private set; } = null!;
 
     /// <summary>All its databases, sorted, including those that were not wanted.</summary>
-    public IReadOnlyList<string> Names { get; }
+    public IReadOnlyList<string> Names { get; private set; } = [];
 
-    /// <summary>Whether a wanted database needs the archive to reach <see cref="Point"/>, because its backup had failed.</summary>
+    /// <summary>The names of the objects that could not be used.</summary>
+    public IReadOnlyList<string> DamagedObjects { get; private set; } = [];
+
+    /// <summary>Why the tokens are missing although they were wanted, as a sentence; or null.</summary>
+    public string? TokensDamage => _damaged.GetValueOrDefault(TokenFile.Name);
+
+    /// <summary>Whether a wanted database needs the archive to reach <see cref="Point"/>.</summary>
     public bool HasGaps => _behind.Count > 0;
 
     /// <summary>Saves databases of a list or a tar archive, and checks them. Of a list, it reads only their objects.</summary>
@@ -38,7 +48,7 @@ internal sealed class ExtractedBackup
     /// <param name="only">The wanted database; null for all, of which each fails alone.</param>
     /// <param name="withTokens">Whether the tokens are wanted.</param>
     /// <param name="keys">The keys for the objects, or null.</param>
-    /// <exception cref="InvalidDataException">The backup, the tokens or the only database are damaged.</exception>
+    /// <exception cref="InvalidDataException">The backup as a whole is damaged.</exception>
     /// <exception cref="IOException">The store or the disk failed.</exception>
     public static async Task<ExtractedBackup> OfAsync(
         BackupSource source,
@@ -50,54 +60,23 @@ internal sealed class ExtractedBackup
         CancellationToken cancellation
     )
     {
-        if (BackupList.Read(path) is not { } list)
-        {
-            var main = DatabaseName.Main.Value;
-            var names = await BackupReader.ExtractAsync(
-                path,
-                folder,
-                name => name == TokenFile.Name ? withTokens : name == main || name == (only ?? name),
-                cancellation
-            );
-            var point = BackupFile.Describe(DatabaseFile.PathIn(folder, main))
-                ?? throw new InvalidDataException($"\"{main}\" is missing in the backup, or was not written by DistDb.");
-            return new(folder, only, point, names);
-        }
-
-        var backup = new ExtractedBackup(folder, only, list.Point, [.. list.Databases.Select(database => database.Name)]);
-        var target = source.OpenFolder();
-        using var _ = target as IDisposable;
-        if (withTokens)
-        {
-            await list.Tokens.SaveAsync(target, Path.Combine(folder, TokenFile.Name), keys, cancellation);
-        }
-
-        var wanted = list.Databases.Where(database => only is null || database.Name == only).ToList();
-        await Parallel.ForEachAsync(
-            wanted.Where(database => database.Object is not null),
-            BackupObject.Transfers(cancellation),
-            async (database, token) =>
-            {
-                try
-                {
-                    var file = DatabaseFile.PathIn(folder, database.Name);
-                    await database.Object!.SaveAsync(target, file, keys, token);
-                    BackupFile.Advance(file, database.Gap?.Index ?? list.Point.Index, database.Gap?.TimeMs ?? list.Point.TimeMs);
-                }
-                catch (InvalidDataException e) when (only is null)
-                {
-                    DatabaseFile.Delete(DatabaseFile.PathIn(folder, database.Name));
-                    backup._damaged[database.Name] = e.Message;
-                }
-            }
+        var backup = new ExtractedBackup(folder, only);
+        await (
+            BackupList.Read(path) is { } list
+                ? backup.ReadListAsync(source, list, withTokens, keys, cancellation)
+                : backup.ReadTarAsync(path, withTokens, cancellation)
         );
-        if (!backup._damaged.IsEmpty && !await source.ExistsAsync(cancellation))
-        {
-            throw new IOException("The backup has expired while it was read.");
-        }
-
-        backup._behind.AddRange(wanted.Where(database => database.Gap is not null && !backup._damaged.ContainsKey(database.Name)));
         return backup;
+    }
+
+    /// <summary>Checks that the tokens were saved, if they were wanted.</summary>
+    /// <exception cref="InvalidDataException">They are damaged.</exception>
+    public void RequireTokens()
+    {
+        if (TokensDamage is { } reason)
+        {
+            throw new InvalidDataException($"Its tokens are damaged. {reason} To restore only the data, omit --tokens.");
+        }
     }
 
     /// <summary>For a restore without the archive: the databases that are older than the backup, and those that have no file.</summary>
@@ -105,18 +84,35 @@ internal sealed class ExtractedBackup
     public PointInTimeReport ReportUnchanged()
     {
         const string Advice = "Roll it forward with the archive to get the later writes.";
-        var warnings =
-            from database in _behind
-            where database.Object is not null
-            select $"\"{database.Name}\" is only as of {PointInTime.Describe(database.Gap!.Index, database.Gap.TimeMs)}, because its later "
-                + $"backups have failed. {Advice}";
-        var unsaved = _behind
-            .Where(one => one.Object is null)
-            .Select(one =>
-                (one.Name, $"The backup of \"{one.Name}\" has failed. {Advice} Or try {one.Gap!.EarlierBackup ?? "an earlier one"}.")
-            );
-        var report = WithDamaged(new([], [.. warnings]) { Failures = [.. unsaved] });
-        return _only is not null && report.Failures is [var (_, reason)] ? throw new InvalidDataException(reason) : report;
+        List<string> warnings = [.. _warnings];
+        var failures = _damaged.Where(one => one.Key != TokenFile.Name).ToDictionary();
+        foreach (var database in _behind)
+        {
+            if (failures.TryGetValue(database.Name, out var damage))
+            {
+                // Older data must not silently take the place of what the backup should have.
+                DatabaseFile.Delete(DatabaseFile.PathIn(_folder, database.Name));
+                failures[database.Name] =
+                    $"{damage} The older backup {database.Gap!.EarlierBackup} has an intact copy. "
+                    + "Restore that one, or add the archive to get the later writes too.";
+            }
+            else if (database.Object is null)
+            {
+                failures[database.Name] =
+                    $"The backup of \"{database.Name}\" has failed. {Advice} Or try {database.Gap!.EarlierBackup ?? "an earlier one"}.";
+            }
+            else
+            {
+                warnings.Add(
+                    $"\"{database.Name}\" is only as of {PointInTime.Describe(database.Gap!.Index, database.Gap.TimeMs)}, because its "
+                        + $"later backups have failed. {Advice}"
+                );
+            }
+        }
+
+        return _only is not null && failures.TryGetValue(_only, out var reason)
+            ? throw new InvalidDataException(reason)
+            : new([], warnings) { Point = Point, Failures = Sort(failures) };
     }
 
     /// <inheritdoc cref="PointInTime.RollForward"/>
@@ -129,44 +125,173 @@ internal sealed class ExtractedBackup
         CancellationToken cancellationToken
     )
     {
+        var lost = _damaged.Where(one => one.Key != TokenFile.Name && !_behind.Exists(database => database.Name == one.Key)).ToDictionary();
+        if (_only is not null && lost.TryGetValue(_only, out var reason))
+        {
+            throw new InvalidDataException(reason);
+        }
+
         foreach (var database in _behind.Where(database => database.Object is null))
         {
             // The archive has its whole life.
             var path = DatabaseFile.PathIn(_folder, database.Name);
-            var empty = Point with
-            {
-                Database = database.Name,
-                Index = database.Gap!.Index,
-                TimeMs = 0,
-                ForeignKeys = database.ForeignKeys,
-            };
-            BackupFile.Write(path + ".empty", path, empty, extensions, cancellationToken);
+            BackupFile.Write(path + ".empty", path, BackupList.Describe(Point, database), extensions, cancellationToken);
         }
 
-        return WithDamaged(
-            PointInTime.RollForward(
+        PointInTimeReport report;
+        try
+        {
+            report = PointInTime.RollForward(
                 _folder,
                 Point,
                 _only,
-                _damaged.ContainsKey,
+                lost.ContainsKey,
                 archives,
                 target,
                 extensions,
                 keys,
                 progress,
                 cancellationToken
-            )
-        );
+            );
+        }
+        catch (PointInTimeException e) when (_only is not null && _damaged.ContainsKey(_only))
+        {
+            throw new PointInTimeException(Explain(_only, e.Message), e.InnerException);
+        }
+
+        var substituted = report.Results.Select(result => result.Database).Where(_damaged.ContainsKey);
+        return report with
+        {
+            Warnings =
+            [
+                .. report.Warnings,
+                .. _warnings,
+                .. substituted.Select(name => $"{_damaged[name]} \"{name}\" was rolled forward from an older backup instead."),
+            ],
+            Failures = Sort(
+                lost.Concat(report.Failures.Select(one => KeyValuePair.Create(one.Database, Explain(one.Database, one.Reason))))
+            ),
+        };
+
+        string Explain(string database, string failure) =>
+            _damaged.TryGetValue(database, out var damage) ? $"{damage} An older backup was tried instead. {failure}" : failure;
     }
 
-    private PointInTimeReport WithDamaged(PointInTimeReport report) =>
-        report with
+    private static List<(string, string)> Sort(IEnumerable<KeyValuePair<string, string>> failures) =>
+        [.. failures.OrderBy(one => one.Key, StringComparer.Ordinal).Select(one => (one.Key, one.Value))];
+
+    private async Task ReadTarAsync(string path, bool withTokens, CancellationToken cancellation)
+    {
+        // Each file describes the backup's entry. The wanted database may not be among them, but main is.
+        var main = DatabaseName.Main.Value;
+        Names = await BackupReader.ExtractAsync(
+            path,
+            _folder,
+            name => name == TokenFile.Name ? withTokens : name == main || name == (_only ?? name),
+            cancellation,
+            (name, reason) => _damaged[name] = reason
+        );
+        var described = Names.Select(name => DatabaseFile.PathIn(_folder, name)).Where(File.Exists).Select(BackupFile.Describe);
+        var any = described.FirstOrDefault(description => description is not null)
+            ?? throw new InvalidDataException(
+                _damaged.GetValueOrDefault(main) ?? $"\"{main}\" is missing in the backup, or was not written by DistDb."
+            );
+        Point = any with { Database = main, ForeignKeys = true, Origin = null };
+        if (_only is not null && _only != main)
         {
-            Failures =
-            [
-                .. report
-                    .Failures.Concat(_damaged.Select(one => (Database: one.Key, one.Value)))
-                    .OrderBy(one => one.Database, StringComparer.Ordinal),
-            ],
-        };
+            _damaged.TryRemove(main, out _);
+        }
+    }
+
+    private async Task ReadListAsync(
+        BackupSource source,
+        BackupList list,
+        bool withTokens,
+        BackupKeys? keys,
+        CancellationToken cancellation
+    )
+    {
+        (Point, Names) = (list.Point, [.. list.Databases.Select(database => database.Name)]);
+        var target = source.OpenFolder();
+        using var _ = target as IDisposable;
+        var wanted = list.Databases.Where(database => _only is null || database.Name == _only).ToDictionary(database => database.Name);
+        await Parallel.ForEachAsync(
+            list.Contents.Where(content => content.Owner == TokenFile.Name ? withTokens : wanted.ContainsKey(content.Owner)),
+            BackupObject.Transfers(cancellation),
+            async (content, token) =>
+            {
+                if (await TrySaveAsync(content.Object, wanted.GetValueOrDefault(content.Owner), token) is { } reason)
+                {
+                    _damaged[content.Owner] = reason;
+                }
+            }
+        );
+        if (!_damaged.IsEmpty && !await source.ExistsAsync(cancellation))
+        {
+            throw new IOException("The backup has expired while it was read.");
+        }
+
+        DamagedObjects = [.. list.Contents.Where(content => _damaged.ContainsKey(content.Owner)).Select(content => content.Object.Name)];
+        if (list.Tokens.Sha256 == TokenFile.Sha256OfNone && _damaged.TryRemove(TokenFile.Name, out var _))
+        {
+            TokenFile.Write(_folder, TokenSet.Empty);
+        }
+
+        var substitutes = await ObjectSubstitutes.FindAsync(
+            list,
+            [.. _damaged.Keys],
+            target,
+            keys,
+            _folder,
+            async (stored, database) => await TrySaveAsync(stored, database, cancellation) is null,
+            cancellation
+        );
+        foreach (var database in wanted.Values)
+        {
+            var used = _damaged.ContainsKey(database.Name) ? substitutes.Databases.GetValueOrDefault(database.Name) : database;
+            if (used is { Gap.IsLost: true })
+            {
+                _damaged[database.Name] = used.Gap.Reason;
+                continue;
+            }
+
+            _behind.AddRange(used?.Gap is null ? [] : [used]);
+            if (used is not null && used != database && used.Gap == database.Gap)
+            {
+                NoteEqual(database.Name, used.Object!);
+            }
+        }
+
+        if (substitutes.Tokens is { } tokens)
+        {
+            NoteEqual(TokenFile.Name, tokens);
+        }
+
+        // Saves a database, or the tokens. Returns the reason if the object cannot be used.
+        async Task<string?> TrySaveAsync(BackupObject stored, ListedDatabase? database, CancellationToken token)
+        {
+            var file = database is null ? Path.Combine(_folder, TokenFile.Name) : DatabaseFile.PathIn(_folder, database.Name);
+            try
+            {
+                await stored.SaveAsync(target, file, keys, token);
+                if (database is not null)
+                {
+                    BackupFile.Advance(file, BackupList.Describe(Point, database));
+                }
+
+                return null;
+            }
+            catch (InvalidDataException e)
+            {
+                DatabaseFile.Delete(file);
+                return e.Message;
+            }
+        }
+
+        void NoteEqual(string owner, BackupObject substitute)
+        {
+            _damaged.TryRemove(owner, out var reason);
+            _warnings.Add($"{reason} {substitute.Name} has the same content of \"{owner}\", and was used instead.");
+        }
+    }
 }

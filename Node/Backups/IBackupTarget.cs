@@ -20,8 +20,8 @@ internal interface IBackupTarget
     /// </summary>
     Task<IAsyncDisposable?> TryEnterAsync(CancellationToken cancellationToken);
 
-    /// <summary>The names of all objects of lists, each beginning with <see cref="BackupObject.Folder"/>.</summary>
-    Task<IEnumerable<string>> ListObjectsAsync(CancellationToken cancellationToken);
+    /// <summary>The names of all objects of lists, which begin with <see cref="BackupObject.Folder"/>, and their sizes if known.</summary>
+    Task<Dictionary<string, long?>> ListObjectsAsync(CancellationToken cancellationToken);
 
     /// <summary>Writes a backup or an object, which becomes visible only when it is complete and stored safely. Thread safe.</summary>
     /// <param name="bytes">Its approximate size.</param>
@@ -32,6 +32,7 @@ internal interface IBackupTarget
 
     /// <summary>Returns the path of a local file with a backup or an object as it is stored; null if there is none. Thread safe.</summary>
     /// <param name="download">A new file, which is used if the target is remote.</param>
+    /// <exception cref="InvalidDataException">The store has found that its content is damaged.</exception>
     Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken);
 
     /// <summary>Deletes backups or objects, and what is left of unfinished ones of processes that crashed.</summary>

@@ -5,6 +5,7 @@ using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
 using DistDb.Node.Replication;
+using DistDb.Node.Replication.Maintenance;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
 
@@ -13,6 +14,7 @@ namespace DistDb.Node.Backups;
 /// <summary>Reads this node's scheduled backups and log archive for clients, which cannot choose other locations. Thread safe.</summary>
 /// <param name="schedule">The node's scheduled backups; null for none.</param>
 /// <param name="archive">The node's log archive; null for none.</param>
+/// <param name="reportDamage">Receives the names of objects that could not be used.</param>
 internal sealed class StoredBackups(
     BackupScheduleOptions? schedule,
     LogArchiveOptions? archive,
@@ -20,7 +22,9 @@ internal sealed class StoredBackups(
     RequestTimeouts timeouts,
     LocalDatabases local,
     ReadBarrier barrier,
-    NodeMonitor monitor
+    NodeMonitor monitor,
+    TimelineGuard timelines,
+    Action<IEnumerable<string>> reportDamage
 )
 {
     /// <summary>The backups, oldest first; or why they cannot be listed.</summary>
@@ -40,6 +44,7 @@ internal sealed class StoredBackups(
     /// <summary>Saves one database of a backup in a folder, as <c>&lt;database&gt;.db</c>.</summary>
     /// <param name="backup">The backup's name; null for the newest one, or the newest before <paramref name="at"/>.</param>
     /// <param name="at">The point to roll it forward to, like <c>--at</c>; null for none.</param>
+    /// <param name="timeline">The timeline to follow, like <c>--timeline</c>; null for this cluster's.</param>
     /// <param name="withTokens">Whether the folder also gets the <see cref="TokenFile"/> of that point.</param>
     /// <param name="folder">An empty folder.</param>
     /// <param name="warnings">Receives what the client should know about the result.</param>
@@ -47,6 +52,7 @@ internal sealed class StoredBackups(
     public async Task<Failure?> ExtractAsync(
         string? backup,
         string? at,
+        string? timeline,
         string database,
         bool withTokens,
         string folder,
@@ -66,6 +72,12 @@ internal sealed class StoredBackups(
             return Refuse(FailureCode.BadRequest, $"\"{at}\" is not a valid point. {PointInTimeTarget.Rule}");
         }
 
+        var named = timeline is null ? null : TimelineSelector.TryParse(timeline);
+        if (timeline is not null && named is null)
+        {
+            return Refuse(FailureCode.BadRequest, $"\"{timeline}\" is not a valid timeline. {TimelineSelector.Rule}");
+        }
+
         if (schedule is null || (target is not null && archive is null))
         {
             var option = schedule is null ? "--backup-to" : "--archive";
@@ -75,18 +87,44 @@ internal sealed class StoredBackups(
             );
         }
 
+        // A majority confirms the timeline, and where its log ends. So a time after the last write can be restored at once.
+        var nowMs = timeouts.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        if (await barrier.WaitAsync(DatabaseName.Cluster, new(true), timeouts.NewDeadline(), cancellation) is { } failure)
+        {
+            return failure;
+        }
+
+        if (timelines.Current is not { } own)
+        {
+            return Refuse(FailureCode.NotReady, "The master is still replaying its log; try again in a moment");
+        }
+
+        var end = new LogEnd(own.Id, monitor.View.CommitIndex.Value, nowMs);
         try
         {
+            var selector = new TimelineSelector(named, own, target is null ? [] : [archive!.Target], schedule.Keys, folder)
+            {
+                IsOwnLocation = true,
+            };
             var source = name is null
-                ? await BackupSource.FindAsync(schedule.Target, target ?? PointInTimeTarget.Last, cancellation)
+                ? await selector.FindBackupAsync(schedule.Target, target ?? PointInTimeTarget.Last, cancellation)
                 : new(BackupSource.LocationIn(schedule.Target, name));
             var extracted = await source.ExtractAsync(folder, database, withTokens, schedule.Keys, cancellation);
-            warnings.AddRange(target is null ? extracted.ReportUnchanged().Warnings : []);
-            if (target is { } point && await RollForwardAsync(point, extracted, warnings, cancellation) is { } failure)
+            reportDamage(extracted.DamagedObjects);
+            extracted.RequireTokens();
+            var report = target is { } point
+                ? await Task.Run(() => RollForward(extracted, selector, point with { CurrentEnd = end }, cancellation), cancellation)
+                : ReportUnchanged(extracted, selector);
+            if (name is null && named is null && IsOfRival(report.Point, own, end))
             {
-                return failure;
+                return Refuse(
+                    FailureCode.Conflict,
+                    $"The files for {target?.ToString() ?? source.Location} contain writes that this cluster does not have. Another "
+                        + "cluster runs on a copy of its directories, and uses the same location. Choose an earlier point"
+                );
             }
 
+            warnings.AddRange([.. selector.Warnings, .. report.Warnings]);
             return File.Exists(DatabaseFile.PathIn(folder, database))
                 ? null
                 : Refuse(
@@ -105,29 +143,23 @@ internal sealed class StoredBackups(
 
     private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason.TrimEnd('.')}. Nothing was restored.");
 
-    private async Task<Failure?> RollForwardAsync(
-        PointInTimeTarget target,
+    private static PointInTimeReport ReportUnchanged(ExtractedBackup backup, TimelineSelector selector)
+    {
+        selector.RequireNamed(backup.Point);
+        return backup.ReportUnchanged();
+    }
+
+    private PointInTimeReport RollForward(
         ExtractedBackup backup,
-        List<string> warnings,
+        TimelineSelector selector,
+        PointInTimeTarget target,
         CancellationToken cancellation
     )
     {
-        // A majority confirms where the log ends, so that a time after the last write can be restored at once.
-        var nowMs = timeouts.Time.GetUtcNow().ToUnixTimeMilliseconds();
-        var deadline = timeouts.NewDeadline();
-        if (await barrier.WaitAsync(null, new(true), deadline, cancellation) is { } failure)
-        {
-            return failure;
-        }
-
-        var end = new LogEnd(topology.ClusterId, monitor.View.CommitIndex.Value, nowMs);
-        var point = target.TimeMs is null ? target : target with { CurrentEnd = end };
-        var report = await Task.Run(
-            () => backup.RollForward([archive!.Target], point, local.Extensions, archive.Keys, null, cancellation),
-            cancellation
-        );
-        warnings.AddRange(report.Warnings);
-        if (target == PointInTimeTarget.Last && report.Results is [var result] && result.DescribeMissingWrites(end) is { } missing)
+        target = selector.Follow(backup.Point, target, cancellation);
+        var report = backup.RollForward([archive!.Target], target, local.Extensions, archive.Keys, null, cancellation);
+        List<string> warnings = [.. report.Warnings];
+        if (target.IsLast && report.Results is [var result] && result.DescribeMissingWrites(target.CurrentEnd!) is { } missing)
         {
             warnings.Add(missing);
         }
@@ -137,6 +169,20 @@ internal sealed class StoredBackups(
             warnings.Add("Some entries were originally executed by another version of SQLite. All recorded effects match.");
         }
 
-        return null;
+        return report with
+        {
+            Warnings = warnings,
+        };
     }
+
+    /// <summary>
+    /// Whether a result claims to be a state of this cluster's log, but is not. Two clusters that run on copies of the same directories
+    /// have the same timeline until one of them notices the files of the other.
+    /// </summary>
+    private bool IsOfRival(BackupDescription result, Timeline own, LogEnd end) =>
+        own.Log.Any(part => part.Timeline.Id == result.TimelineId)
+        && (
+            result.Index > Math.Max(end.Index, monitor.View.LastLogIndex.Value)
+            || LastWrite.Differ(result.LastWrite, timelines.LastWriteAt(result.Index))
+        );
 }

@@ -47,6 +47,8 @@ namespace DistDb.Node.Commands;
 ///            17 load a copy of a template: as 8, template: text
 ///            18 end the restore of a cluster: as 4, tokens
 ///            19 use a protocol version: signed
+///            20 set the timeline: id: 16 bytes, Branch: optional text, replaced id: 16 bytes, lacks main: bool
+///            21 load a database and keep its identity: DatabaseOrigin: text, operation 8, 13 or 15
 /// arrival    id: 16 bytes, source: 16 bytes, tokens, count, count x operation 11
 /// tokens     count, count x (operation 5, time: signed)
 /// optional   has value: bool, [text]
@@ -94,6 +96,8 @@ internal static class LogCommandCodec
     private const byte OperationLoadCopy = 17;
     private const byte OperationDropWithTokens = 18;
     private const byte OperationUseProtocol = 19;
+    private const byte OperationSetTimeline = 20;
+    private const byte OperationLoadWithOrigin = 21;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte BatchProtocol = 4;
@@ -395,6 +399,18 @@ internal static class LogCommandCodec
                 }
 
                 break;
+            case SetTimelineOperation set:
+                writer.WriteByte(OperationSetTimeline);
+                writer.WriteRaw(set.Timeline.Id.ToByteArray());
+                writer.WriteOptionalText(set.Timeline.Branch?.ToString());
+                writer.WriteRaw(set.Replaces.ToByteArray());
+                writer.WriteBool(set.LacksMain);
+                break;
+            case LoadDatabaseOperation { Origin: { } origin } load:
+                writer.WriteByte(OperationLoadWithOrigin);
+                writer.WriteText(origin.ToString());
+                WriteOperation(writer, load with { Origin = null });
+                break;
             case LoadDatabaseOperation load:
                 writer.WriteByte(
                     load.Template is not null ? OperationLoadCopy
@@ -539,21 +555,38 @@ internal static class LogCommandCodec
                 Address = reader.ReadOptionalText(),
                 TokenIds = reader.ReadTexts(),
             },
-            (OperationLoadDatabase or OperationLoadLostDatabase or OperationLoadArrival or OperationLoadCopy) and var form =>
-                new LoadDatabaseOperation(reader.ReadText(), reader.ReadText(), reader.ReadSigned(), reader.ReadBool(), reader.ReadBool())
-                {
-                    IsOfLost = form == OperationLoadLostDatabase,
-                    Template = form == OperationLoadCopy ? reader.ReadText() : null,
-                    Arrival = form == OperationLoadArrival ? ReadArrival(ref reader) : null,
-                },
+            OperationLoadWithOrigin when DatabaseOrigin.Parse(reader.ReadText()) is var origin => ReadLoad(
+                ref reader,
+                reader.ReadByte()
+            ) with
+            {
+                Origin = origin,
+            },
+            OperationSetTimeline => new SetTimelineOperation(
+                new(new(reader.ReadRaw(16)), Branch.Parse(reader.ReadOptionalText())),
+                new(reader.ReadRaw(16))
+            )
+            {
+                LacksMain = reader.ReadBool(),
+            },
             OperationCreateToken => ReadToken(ref reader),
             OperationRevokeToken => new RevokeTokenOperation(reader.ReadText()),
             OperationRecordReads => ReadRecordedReads(ref reader),
             OperationUseSqlite => new UseSqliteOperation(reader.ReadText(), reader.ReadText()),
             OperationSaveQuery => new SaveQueryOperation(ReadQuery(ref reader)),
             OperationDeleteQuery => new DeleteQueryOperation(reader.ReadText(), reader.ReadText()),
-            var kind => throw new InvalidDataException($"Unknown operation kind {kind}; it may have been written by a newer version."),
+            var form => ReadLoad(ref reader, form),
         };
+
+    private static LoadDatabaseOperation ReadLoad(ref WireReader reader, byte form) =>
+        form is OperationLoadDatabase or OperationLoadLostDatabase or OperationLoadArrival or OperationLoadCopy
+            ? new(reader.ReadText(), reader.ReadText(), reader.ReadSigned(), reader.ReadBool(), reader.ReadBool())
+            {
+                IsOfLost = form == OperationLoadLostDatabase,
+                Template = form == OperationLoadCopy ? reader.ReadText() : null,
+                Arrival = form == OperationLoadArrival ? ReadArrival(ref reader) : null,
+            }
+            : throw new InvalidDataException($"Unknown operation kind {form}; it may have been written by a newer version.");
 
     private static RecordReadsOperation ReadRecordedReads(ref WireReader reader)
     {

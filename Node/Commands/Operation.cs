@@ -97,6 +97,13 @@ internal sealed record LoadDatabaseOperation(string Name, string Staging, long B
     /// <summary>Set if the database moves here from another cluster. It must be new, and the file has its idempotency keys.</summary>
     public Arrival? Arrival { get; init; }
 
+    /// <summary>
+    /// The database's identity from now on, if it comes with its tokens. Null to keep the present one, or to get a new one.
+    /// </summary>
+    public DatabaseOrigin? Origin { get; init; }
+
+    public override int Protocol => Origin is null ? ProtocolVersion.Oldest : ProtocolVersion.Timelines;
+
     public override string Target => Name;
 }
 
@@ -111,6 +118,18 @@ internal sealed record UseSqliteOperation(string Fingerprint, string Version) : 
 internal sealed record UseProtocolOperation(int Version) : Operation
 {
     public override int Protocol => Version;
+}
+
+/// <summary>Begins a new timeline, or records the ancestors of a cluster that starts from a backup (docs/adr/0057).</summary>
+/// <param name="Timeline">The cluster's timeline from this entry on.</param>
+/// <param name="Replaces">The id of the present timeline. The leader rejects the operation if the cluster has another one by now, because
+/// several nodes may notice at once that a new timeline is needed.</param>
+internal sealed record SetTimelineOperation(Timeline Timeline, Guid Replaces) : Operation
+{
+    /// <summary>Sets <see cref="Lineage.LacksMain"/>.</summary>
+    public bool LacksMain { get; init; }
+
+    public override int Protocol => ProtocolVersion.Timelines;
 }
 
 /// <summary>Creates a token for clients. Only its hash is stored; its owner alone knows the token.</summary>

@@ -47,6 +47,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: transactions commit in groups, and nodes that leave one out of an overruled entry leave its successors out.</summary>
     public const int CommitGroups = Release06;
+
+    /// <summary>Gate: the cluster's state contains its timeline, and the origins of databases that were restored or moved.</summary>
+    public const int Timelines = Release06;
 }
 
 /// <summary>

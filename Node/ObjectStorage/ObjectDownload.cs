@@ -48,7 +48,10 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
                     throw new ObjectStoreException(
                         $"{store.Location.Describe(name)} was damaged during its transfer or by the store: its checksum is wrong",
                         isTransient: true
-                    );
+                    )
+                    {
+                        IsDamage = true,
+                    };
                 }
             }
         }

@@ -37,7 +37,11 @@ internal abstract class ObjectStore(ObjectLocation location, TimeProvider time) 
 
     /// <summary>The names of all objects in the folder, without those in subfolders.</summary>
     /// <param name="start">The start of the names to return.</param>
-    public abstract Task<List<string>> ListAsync(string start, CancellationToken cancellationToken);
+    public async Task<List<string>> ListAsync(string start, CancellationToken cancellationToken) =>
+        (await ListWithSizesAsync(start, cancellationToken)).ConvertAll(found => found.Name);
+
+    /// <summary>Like <see cref="ListAsync"/>, with the size of each object; null if the store does not report it.</summary>
+    public abstract Task<List<(string Name, long? Bytes)>> ListWithSizesAsync(string start, CancellationToken cancellationToken);
 
     /// <summary>Describes an object; null if it does not exist.</summary>
     public abstract Task<ObjectDescription?> FindAsync(string name, CancellationToken cancellationToken);

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Snapshots;
@@ -24,7 +25,7 @@ internal static class ClusterRecovery
     {
         using var held = NodeLock.Acquire(folder.Path);
         using var log = Open(folder);
-        return Summarize(folder, log, out _);
+        return Summarize(folder, log, out _, out _);
     }
 
     /// <summary>
@@ -41,7 +42,7 @@ internal static class ClusterRecovery
     {
         using var held = NodeLock.Acquire(folder.Path);
         using var log = Open(folder);
-        var summary = Summarize(folder, log, out var timeMs);
+        var summary = Summarize(folder, log, out var timeMs, out var parent);
         if (summary.MissingDatabases.Count > 0)
         {
             // Otherwise the node, which has no peer to copy from, would not start.
@@ -59,15 +60,22 @@ internal static class ClusterRecovery
         var term = new Term(Math.Max(log.HardState.Term.Value, summary.LastTerm.Value) + 1);
         var index = summary.LastIndex;
         Entry Next(EntryKind kind, byte[] data) => new(index = index.Next, term, kind, data);
-        log.AppendAsNewCluster(
-            clusterId,
-            new(term, folder.Node),
-            [
-                Next(EntryKind.Configuration, MembershipCodec.Encode(membership)),
-                Next(EntryKind.Command, LogCommandCodec.Encode(new BootstrapCommand(clusterId, Sqlite: null))),
-                Next(EntryKind.Command, LogCommandCodec.Encode(Promotion(folder.Node, timeMs) with { Previous = index.Value })),
-            ]
-        );
+        Entry NextOperation(Operation operation) =>
+            Next(EntryKind.Command, LogCommandCodec.Encode(BatchOf(operation, folder.Node, timeMs) with { Previous = index.Value }));
+
+        timeMs = Math.Max(timeMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+        List<Entry> entries = [Next(EntryKind.Configuration, MembershipCodec.Encode(membership))];
+        if (parent is not null)
+        {
+            // Before the new id, so that the new cluster never has the old timeline. Later entries than the applied ones may never have
+            // been committed, and the old cluster may have archived others in their place.
+            var timeline = parent.BranchAt(clusterId, summary.AppliedIndex.Value, timeMs, sharesLog: true);
+            entries.Add(NextOperation(new SetTimelineOperation(timeline, parent.Id)));
+        }
+
+        entries.Add(Next(EntryKind.Command, LogCommandCodec.Encode(new BootstrapCommand(clusterId, Sqlite: null))));
+        entries.Add(NextOperation(new PromoteOperation(folder.Node.Value)));
+        log.AppendAsNewCluster(clusterId, new(term, folder.Node), entries);
         return summary with { NewClusterId = clusterId };
     }
 
@@ -85,7 +93,8 @@ internal static class ClusterRecovery
     }
 
     /// <param name="timeMs">The latest time of all entries.</param>
-    private static RecoverySummary Summarize(NodeFolder folder, RaftStorage log, out long timeMs)
+    /// <param name="timeline">The timeline at the end of the log; null if the cluster's protocol cannot record it.</param>
+    private static RecoverySummary Summarize(NodeFolder folder, RaftStorage log, out long timeMs, out Timeline? timeline)
     {
         var path = folder.DatabasePath(DatabaseName.Cluster);
         SnapshotInstallation.Recover(folder, log);
@@ -133,7 +142,7 @@ internal static class ClusterRecovery
             );
         }
 
-        timeMs = Math.Max(databases.LastTimeMs, LastLoggedTimeMs(log, new(last)));
+        (timeMs, timeline) = ReadEnd(log, databases);
         return new()
         {
             Node = folder.Node,
@@ -147,27 +156,32 @@ internal static class ClusterRecovery
         };
     }
 
-    /// <summary>The latest time of the entries that are not applied; 0 if there is none.</summary>
-    private static long LastLoggedTimeMs(RaftStorage log, LogIndex applied)
+    /// <summary>The latest time and the timeline, including the entries that are not applied yet.</summary>
+    private static (long TimeMs, Timeline? Timeline) ReadEnd(RaftStorage log, DatabaseSet databases)
     {
-        var timeMs = 0L;
-        for (var index = log.LastIndex; index > applied; index = index.Previous)
+        var (timeMs, stored, protocol) = (databases.LastTimeMs, databases.Cluster.Lineage.Committed, databases.Cluster.Protocol);
+        var applied = LogIndex.Max(log.BaseIndex, new(databases.PositionOf(DatabaseName.Cluster)));
+        for (var index = applied.Next; index <= log.LastIndex; index = index.Next)
         {
-            if (
-                log.Read(index, index, 0)[0] is { Kind: EntryKind.Command } entry
-                && LogCommandCodec.Decode(entry.Data.Span) is WriteBatch batch
-            )
+            switch (log.Read(index, index, 0)[0].ReadCommand())
             {
-                timeMs = Math.Max(timeMs, batch.TimeMs);
+                case BootstrapCommand bootstrap:
+                    protocol = Math.Max(protocol, bootstrap.Protocol);
+                    break;
+                case WriteBatch batch:
+                    (timeMs, stored) = (Math.Max(timeMs, batch.TimeMs), stored.After(batch.Writes[^1].Command.Operation));
+                    protocol = Math.Max(protocol, batch.Writes[^1].Command.Operation?.Protocol ?? 0);
+                    break;
             }
         }
 
-        return timeMs;
+        var timeline = stored.Timeline ?? ((log.ClusterId ?? databases.Cluster.Id) is { } id ? new(id) : null);
+        return (timeMs, protocol >= ProtocolVersion.Timelines ? timeline : null);
     }
 
-    private static WriteBatch Promotion(NodeId node, long afterMs) =>
+    private static WriteBatch BatchOf(Operation operation, NodeId node, long timeMs) =>
         new(
-            Math.Max(afterMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
+            timeMs,
             NewNumber(),
             [
                 new(
@@ -176,12 +190,15 @@ internal static class ClusterRecovery
                         Id = new(node.Value, NewNumber(), 1),
                         Database = "main",
                         Statements = [],
-                        Operation = new PromoteOperation(node.Value),
+                        Operation = operation,
                     },
                     new(0, 0)
                 ),
             ]
-        );
+        )
+        {
+            Protocol = operation.Protocol,
+        };
 
     private static ulong NewNumber() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
 }

@@ -119,7 +119,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         // Whole databases
         TransferFolder = new(folder, logger);
         var sources = new SourceConfirmation(databases, replica.Directory, replica.Copies, replica.Verifier, availability);
-        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, health, sources, runtime)
+        Backups = new(Timeouts, databases, replica.Pinner, Barrier, applied, Authority, availability, health, sources, Timelines, runtime)
         {
             IsCatchingUp = () => Readiness!.IsCatchingUp,
         };
@@ -195,6 +195,11 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     public ReplicaPosition Position => _replica.Position;
 
     public Authority Authority => _replica.Authority;
+
+    public TimelineGuard Timelines => _replica.Timelines;
+
+    /// <inheritdoc cref="LogArchiving.IsChecking"/>
+    public bool IsCheckingArchive => _replica.Archiver?.IsChecking == true;
 
     public ReadBarrier Barrier => _replica.Barrier;
 

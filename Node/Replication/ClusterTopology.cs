@@ -27,6 +27,9 @@ internal sealed class ClusterTopology(
     /// <summary>The cluster's id; empty until the first leader has assigned it.</summary>
     public Guid ClusterId => applied.ClusterId;
 
+    /// <inheritdoc cref="AppliedState.Timeline"/>
+    public Timeline? Timeline => applied.Timeline;
+
     /// <summary>The master. It alone can restore databases, and unless the policy says otherwise, change the schema.</summary>
     public NodeId Master => applied.Rules.Master;
 

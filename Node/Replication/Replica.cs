@@ -133,7 +133,10 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
             Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
             var replayed = new LocalReplayResults(Position, Health, Copies);
-            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, replayed, runtime, logger) : null;
+            Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, runtime, logger);
+            Archiver = options.Log.Archive is { } archive
+                ? new(Id, archive, Log, Databases, Position, replayed, Timelines, runtime, logger)
+                : null;
 
             // Lanes
             var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
@@ -463,6 +466,9 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
     /// <summary>Null if this node does not archive its log.</summary>
     public LogArchiving? Archiver { get; }
+
+    /// <summary>Begins a new timeline if the backups or the archive contain writes that the cluster does not have.</summary>
+    public TimelineGuard Timelines { get; }
 
     public PendingWrites Pending { get; }
 

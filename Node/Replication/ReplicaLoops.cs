@@ -72,7 +72,7 @@ internal sealed partial class ReplicaLoops(
         }
 
         // If the whole cluster stops, its archive then covers all times until now.
-        await (replica.Archiver?.ConfirmEndAsync(replica.Raft, CancellationToken.None) ?? Task.CompletedTask);
+        await (replica.Archiver?.ConfirmEndAsync(CancellationToken.None) ?? Task.CompletedTask);
         using var timeoutSource = new CancellationTokenSource(transferTimeout, runtime.Time);
         try
         {
@@ -99,7 +99,7 @@ internal sealed partial class ReplicaLoops(
             all.Add(SweepAsync(sweep, stop.Token));
             if (replica.Archiver is { } archiver)
             {
-                all.Add(archiver.RunAsync(replica.Raft, stop.Token));
+                all.Add(archiver.RunAsync(stop.Token));
             }
 
             await Task.WhenAny([.. all, removed]);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
+using DistDb.Node.Backups;
 
 namespace DistDb.Tools.Backup;
 
@@ -25,4 +26,5 @@ internal sealed record ImportResult(long Rows);
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower)]
 [JsonSerializable(typeof(BackupResult))]
 [JsonSerializable(typeof(ImportResult))]
+[JsonSerializable(typeof(BackupCheckReport))]
 internal sealed partial class BackupJsonContext : JsonSerializerContext;

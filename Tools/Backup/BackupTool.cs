@@ -24,11 +24,10 @@ internal static class BackupTool
             Description = "The database [default: a tar archive of all databases, as of the same log entry]",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var to = new Option<string>("--to")
+        var to = new Option<string?>("--to")
         {
             Description = "The file to write, a folder to write it to, or - for standard output",
             HelpName = "file",
-            Required = true,
         };
         var force = new Option<bool>("--force") { Description = "Overwrite an existing file" };
         var consistency = new Option<string>("--consistency")
@@ -37,16 +36,20 @@ internal static class BackupTool
             DefaultValueFactory = _ => "strong",
         };
         consistency.AcceptOnlyFromAmong("local", "leased", "strong");
-        var key = new BackupKeyOption("File with the key that encrypts the backup");
+        var key = new BackupKeyOption("File with the key that encrypts the backup, or with the keys for --check");
+        var check = new CheckOptions();
         var connection = new ConnectionOptions();
         var command = new Command(
             "backup",
             """
             Save a database, or all, to a file while the cluster is in use
 
+            With --check, it verifies stored backups instead. That needs no running cluster.
+
             Examples:
               distdb backup main --to main.db
               distdb backup --to all.tar
+              distdb backup --check --from /var/backups/distdb --archive /var/backups/distdb/log
             """
         )
         {
@@ -56,6 +59,11 @@ internal static class BackupTool
             consistency,
             key.Option,
         };
+        foreach (var option in check.All.Append(key.AllowUnencrypted))
+        {
+            command.Add(option);
+        }
+
         connection.AddTo(command);
         command.SetTool(
             async (parsed, cancellation) =>
@@ -63,6 +71,25 @@ internal static class BackupTool
                 var settings = connection.Read(parsed);
                 var keys = key.Read(parsed);
                 var name = parsed.GetValue(database);
+                if (check.IsWanted(parsed))
+                {
+                    if (name is not null || parsed.GetValue(to) is not null)
+                    {
+                        throw new ToolException(
+                            "--check takes neither a database nor --to. Name the backups with --from.",
+                            ExitCode.WrongUsage
+                        );
+                    }
+
+                    await check.RunAsync(parsed, keys, settings.Json, cancellation);
+                    return ExitCode.Success;
+                }
+
+                if (parsed.GetValue(to) is null)
+                {
+                    throw new ToolException("Option '--to' is required. To verify stored backups, use --check.", ExitCode.WrongUsage);
+                }
+
                 if (parsed.GetValue(to) is "-")
                 {
                     using var cluster = await ClusterConnection.OpenAsync(settings, cancellation, TransferTimeout);

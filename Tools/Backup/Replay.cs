@@ -3,9 +3,9 @@ using System.Globalization;
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
 using DistDb.Node.Platform;
-using DistDb.Tools.Client;
 
 namespace DistDb.Tools.Backup;
 
@@ -23,41 +23,27 @@ internal sealed class Replay(
     InvocationConfiguration console
 )
 {
-    /// <summary>If the target is the end of the archive: where the cluster's log ends.</summary>
-    private LogEnd? _endAfterLast;
-
     /// <summary>The point to stop at.</summary>
-    public PointInTimeTarget Target { get; private set; } = target;
+    public PointInTimeTarget Target => target;
 
-    /// <summary>Asks the cluster where its log ends, which shows at once whether its archive is complete.</summary>
-    /// <exception cref="Data.DistDbException">No majority is available.</exception>
-    public async Task ConfirmEndAsync(ConnectionSettings settings, CancellationToken cancellation)
-    {
-        if (Target.TimeMs is null && Target != PointInTimeTarget.Last)
-        {
-            return;
-        }
-
-        using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
-        var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        await using var connection = cluster.Connect("main", settings.Timeout);
-        connection.Consistency = Data.DistDbConsistency.Strong;
-        await connection.QueryAsync("SELECT 1", cancellation);
-        var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
-        LogEnd? end = status.ClusterId is { } id ? new(id, connection.Cluster.Index, nowMs) : null;
-        (Target, _endAfterLast) = Target.TimeMs is null ? (Target, end) : (Target with { CurrentEnd = end }, null);
-    }
+    /// <summary>Folders with archived log segments.</summary>
+    public IReadOnlyList<string> Archives => archives;
 
     /// <summary>Creates a database file as of the target point and reports the result.</summary>
     /// <param name="backup">A backup of the database.</param>
     /// <param name="path">The file to create.</param>
+    /// <param name="selector">Chooses the timeline.</param>
+    /// <param name="end">Where the log of the restored cluster ends, which shows at once whether its archive is complete; or null.</param>
     /// <param name="cancellation">Cancels the operation and deletes the file.</param>
     /// <returns>The file's path.</returns>
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
-    public async Task<string> RunAsync(string backup, string path, CancellationToken cancellation)
+    public async Task<string> RunAsync(string backup, string path, TimelineSelector selector, LogEnd? end, CancellationToken cancellation)
     {
         await RunAsync(
-            progress => PointInTime.Rebuild(backup, archives, Target, path, extensions, keys, progress, cancellation),
+            BackupFile.Describe(backup),
+            selector,
+            end,
+            (point, progress) => PointInTime.Rebuild(backup, archives, point, path, extensions, keys, progress, cancellation),
             cancellation
         );
         return path;
@@ -65,10 +51,27 @@ internal sealed class Replay(
 
     /// <summary>Rolls the backups in a folder forward to the target point, and reports the results.</summary>
     /// <exception cref="ToolException">The replay failed. Nothing was restored.</exception>
-    public Task<PointInTimeReport> RollForwardAsync(ExtractedBackup backup, CancellationToken cancellation) =>
-        RunAsync(progress => backup.RollForward(archives, Target, extensions, keys, progress, cancellation), cancellation);
+    public Task<PointInTimeReport> RollForwardAsync(
+        ExtractedBackup backup,
+        TimelineSelector selector,
+        LogEnd? end,
+        CancellationToken cancellation
+    ) =>
+        RunAsync(
+            backup.Point,
+            selector,
+            end,
+            (point, progress) => backup.RollForward(archives, point, extensions, keys, progress, cancellation),
+            cancellation
+        );
 
-    private async Task<PointInTimeReport> RunAsync(Func<Action<long, long?>, PointInTimeReport> replay, CancellationToken cancellation)
+    private async Task<PointInTimeReport> RunAsync(
+        BackupDescription? backup,
+        TimelineSelector selector,
+        LogEnd? end,
+        Func<PointInTimeTarget, Action<long, long?>, PointInTimeReport> replay,
+        CancellationToken cancellation
+    )
     {
         PrivateFiles.RestrictNewFiles();
         PointInTimeReport report;
@@ -77,7 +80,8 @@ internal sealed class Replay(
             report = await TransferProgress.ShowAsync(
                 console.Error,
                 "Replaying the log",
-                progress => Task.Run(() => replay(progress), cancellation),
+                progress =>
+                    Task.Run(() => replay(selector.Follow(backup, target with { CurrentEnd = end }, cancellation), progress), cancellation),
                 isBytes: false
             );
         }
@@ -104,9 +108,17 @@ internal sealed class Replay(
             await console.Error.WriteLineAsync($"Warning: {warning}");
         }
 
-        if (_endAfterLast is { } end && results is [var first, ..] && first.DescribeMissingWrites(end) is { } missing)
+        if (target.IsLast && end is not null && results is [var first, ..] && first.DescribeMissingWrites(end) is { } missing)
         {
             await console.Error.WriteLineAsync($"Warning: {missing}");
+        }
+
+        if (end is not null && report.Point.TimelineId == end.TimelineId && report.Point.Index > end.Index)
+        {
+            await console.Error.WriteLineAsync(
+                "Warning: The result has later entries than the cluster had when the restore began. If its nodes run on old copies of "
+                    + "their directories, these are the writes of the original."
+            );
         }
 
         if (results.Any(result => result.IsOtherSqlite))

@@ -29,9 +29,14 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     private readonly Upload _upload = new(settings, console, replaces);
     private readonly List<string> _failed = [];
     private TokenSet? _tokens;
+    private TimelineSelector _selector = null!;
+    private LogEnd? _end;
 
     /// <summary>Whether each database gets back the tokens that were valid only for it.</summary>
     public bool WithTokens { get; init; }
+
+    /// <summary>The short id of the timeline to restore; null for the cluster's own, or the only one.</summary>
+    public string? Timeline { get; init; }
 
     /// <summary>Restores one database, or all.</summary>
     /// <param name="from">A file, a folder or bucket with backups, or <c>-</c> for standard input.</param>
@@ -42,6 +47,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     public async Task RunAsync(string from, string? source, string? target, CancellationToken cancellation)
     {
         var (backup, path) = await FetchAsync(from, cancellation);
+        await WarnAboutTimelinesAsync();
         try
         {
             path = EncryptedFile.Decrypt(path, _folder.NewPath(), keys, cancellation);
@@ -49,11 +55,6 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         catch (Exception e) when (e is InvalidDataException or IOException or UnauthorizedAccessException)
         {
             throw Unusable(backup, e);
-        }
-
-        if (replay is not null)
-        {
-            await replay.ConfirmEndAsync(settings, cancellation);
         }
 
         if (!DatabaseFile.HasSignature(path))
@@ -77,7 +78,12 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         var file = path == from ? SqliteSource.Copy(path, _folder.NewPath()) : path;
         if (replay is not null)
         {
-            file = await replay.RunAsync(file, _folder.NewPath(), cancellation);
+            file = await replay.RunAsync(file, _folder.NewPath(), _selector, _end, cancellation);
+            await WarnAboutTimelinesAsync();
+        }
+        else
+        {
+            RequireNamedTimeline(BackupFile.Describe(file));
         }
 
         await _upload.SendAsync(target, file, cancellation);
@@ -118,9 +124,9 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
     /// <summary>Puts a database and its tokens into a tar archive, and returns its path.</summary>
     private async Task<string> PackAsync(string name, TokenSet tokens, CancellationToken cancellation)
     {
-        TokenFile.Write(_folder.FullName, TokenSet.Empty.With(tokens.OnlyFor(name)));
+        TokenFile.Write(_folder.FullName, TokenSet.Empty.With(tokens.For(name)));
         var archive = await BackupWriter.OfAsync(
-            [new(name, Index: 0, TimeMs: 0, ClusterId: null, ForeignKeys: true)],
+            [new(name, Index: 0, TimeMs: 0, TimelineId: null, ForeignKeys: true)],
             _folder.FullName,
             cancellation
         );
@@ -135,19 +141,64 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         return console.Error.WriteLineAsync($"The database \"{database}\" was not restored: {reason}");
     }
 
+    /// <summary>Asks the cluster for its timeline, and where its log ends, if the restore depends on that.</summary>
+    /// <exception cref="DistDbException">No majority is available.</exception>
+    private async Task MeetClusterAsync(bool choosesBackup, CancellationToken cancellation)
+    {
+        Timeline? own = null;
+        if (choosesBackup || replay is not null)
+        {
+            using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
+            var nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+            await using var connection = cluster.Connect(_main, settings.Timeout);
+            connection.Consistency = DistDbConsistency.Strong;
+            await connection.QueryAsync("SELECT 1", cancellation);
+            var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
+
+            // A cluster with DistDb 0.5 reports only its id.
+            own = status.Timeline?.ToTimeline() ?? (status.ClusterId is { } id ? new(id) : null);
+            _end = own is null ? null : new(own.Id, Math.Max(connection.Cluster.Index, status.CommitIndex), nowMs);
+        }
+
+        _selector = new(Timeline, own, replay?.Archives ?? [], keys, _folder.FullName);
+    }
+
+    private async Task WarnAboutTimelinesAsync()
+    {
+        foreach (var warning in _selector.Warnings)
+        {
+            await console.Error.WriteLineAsync($"Warning: {warning}");
+        }
+
+        _selector.Warnings.Clear();
+    }
+
+    private void RequireNamedTimeline(BackupDescription? backup)
+    {
+        try
+        {
+            _selector.RequireNamed(backup);
+        }
+        catch (PointInTimeException e)
+        {
+            throw new ToolException($"{e.Message} Nothing was restored.", ExitCode.WrongUsage);
+        }
+    }
+
     /// <summary>Finds the backup, and returns its local path.</summary>
     private async Task<(BackupSource Backup, string Path)> FetchAsync(string from, CancellationToken cancellation)
     {
         if (from == "-")
         {
+            await MeetClusterAsync(choosesBackup: false, cancellation);
             return (new("The standard input"), await _folder.TakeAsync(Console.OpenStandardInput(), cancellation));
         }
 
         BackupSource? backup = null;
         try
         {
-            var point = replay?.Target ?? PointInTimeTarget.Last;
-            backup = await BackupSource.FindAsync(from, point, cancellation);
+            await MeetClusterAsync(choosesBackup: await BackupSource.ListFolderAsync(from, cancellation) is [_, ..], cancellation);
+            backup = await _selector.FindBackupAsync(from, replay?.Target ?? PointInTimeTarget.Last, cancellation);
             if (backup.Location != from)
             {
                 await console.Error.WriteLineAsync($"Restoring {backup.Location}.");
@@ -158,7 +209,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             );
             return (backup, path);
         }
-        catch (IOException e)
+        catch (Exception e) when (e is IOException or PointInTimeException)
         {
             throw new ToolException(
                 $"{backup?.DescribeFailure(e.Message) ?? e.Message.TrimEnd('.') + "."} Nothing was restored.",
@@ -208,7 +259,19 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         try
         {
             var extracted = await ExtractedBackup.OfAsync(backup, path, _folder.FullName, only, WithTokens, keys, cancellation);
-            var report = replay is null ? extracted.ReportUnchanged() : await replay.RollForwardAsync(extracted, cancellation);
+
+            // The next older list most likely shares a damaged object. If any list has a good one, the error names it.
+            backup = extracted.DamagedObjects is [] ? backup : backup with { Older = null };
+            extracted.RequireTokens();
+            if (replay is null)
+            {
+                RequireNamedTimeline(extracted.Point);
+            }
+
+            var report = replay is null
+                ? extracted.ReportUnchanged()
+                : await replay.RollForwardAsync(extracted, _selector, _end, cancellation);
+            await WarnAboutTimelinesAsync();
             _tokens = WithTokens ? TokenFile.Read(_folder.FullName) ?? throw new InvalidDataException("It has no tokens.") : null;
             foreach (var warning in replay is null ? report.Warnings : [])
             {

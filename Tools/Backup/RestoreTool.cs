@@ -33,6 +33,7 @@ internal static class RestoreTool
         {
             Description = "Bring back the tokens that were only for this database, even if they were revoked later",
         };
+        var timeline = new TimelineOption("The timeline to restore from, such as a staging cluster's [default: the cluster's own history]");
         var key = new BackupKeyOption("File with the keys for an encrypted backup or archive");
         var replays = new ReplayOptions();
         var connection = new ConnectionOptions();
@@ -57,6 +58,7 @@ internal static class RestoreTool
             source,
             replace,
             tokens,
+            timeline,
             key.Option,
             key.AllowUnencrypted,
         };
@@ -75,7 +77,14 @@ internal static class RestoreTool
                     }
 
                     await new Upload(connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(replace)).SendAsync(
-                        new(name, parsed.GetValue(source), Backup: null, at, Tokens: parsed.GetValue(tokens)),
+                        new(
+                            name,
+                            parsed.GetValue(source),
+                            Backup: null,
+                            at,
+                            Tokens: parsed.GetValue(tokens),
+                            Timeline: timeline.Read(parsed)
+                        ),
                         cancellation
                     );
                     return ExitCode.Success;
@@ -92,6 +101,7 @@ internal static class RestoreTool
                 )
                 {
                     WithTokens = parsed.GetValue(tokens),
+                    Timeline = timeline.Read(parsed),
                 };
                 await restore.RunAsync(parsed.GetValue(from)!, parsed.GetValue(source), parsed.GetValue(database), cancellation);
                 return ExitCode.Success;

@@ -12,7 +12,7 @@ internal sealed class BackupKeyOption(string description)
 
     /// <summary>Another option, for commands that restore.</summary>
     public Option<bool> AllowUnencrypted { get; } =
-        SettingOption.Create("--allow-unencrypted", false, "With --backup-key-file: also restore files that are not encrypted.");
+        SettingOption.Create("--allow-unencrypted", false, "With --backup-key-file: also accept files that are not encrypted.");
 
     /// <summary>Reads the keys; null if the option is not set.</summary>
     /// <exception cref="SettingsException">The file cannot be read or is invalid.</exception>

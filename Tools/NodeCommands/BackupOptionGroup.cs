@@ -65,6 +65,12 @@ internal sealed class BackupOptionGroup
         "With --restore-from: the time (2026-01-31T12:00:00Z) or log entry to restore. Default: the end of the archive."
     );
 
+    private readonly Option<string> _restoreTimeline = SettingOption.Create(
+        "--timeline",
+        "",
+        "With --restore-from: the timeline to restore, if the backups have several branches, such as those of a staging cluster."
+    );
+
     private readonly BackupKeyOption _keys = new(
         "File with the key that encrypts scheduled backups and the log archive, and decrypts them for --restore-from. Default: none."
     );
@@ -80,6 +86,7 @@ internal sealed class BackupOptionGroup
             _archivePrune,
             _restoreFrom,
             _restoreAt,
+            _restoreTimeline,
             _keys.Option,
             _keys.AllowUnencrypted,
         ];
@@ -99,6 +106,7 @@ internal sealed class BackupOptionGroup
             parsed.GetValue(_archivePrune),
             restore,
             TextOf(_restoreAt) is { Length: > 0 } at ? PointInTimeTarget.Parse(at) : null,
+            TextOf(_restoreTimeline),
             // The key's variable may be meant for the tools, and name a file that this node cannot read.
             (backups, archive, restore)
                 is ("", "", "")

@@ -105,7 +105,8 @@ public sealed class ClusterPhaseTests : IDisposable
         // Each attempt consumes its files.
         Array.ForEach([.. names.Where(name => name != "missing")], CreateFile);
         BackupDescription[] backups = [.. names.Select(name => new BackupDescription(name, 1, 0, null, true))];
-        return cluster[0].Loader.LoadClusterAsync(backups, _files.FullName, _tokens, default);
+        var id = cluster[0].Topology.ClusterId;
+        return cluster[0].Loader.LoadClusterAsync(backups, _files.FullName, _tokens, new(new(id), id), default);
     }
 
     private void CreateFile(string name)

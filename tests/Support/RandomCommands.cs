@@ -47,7 +47,7 @@ internal sealed class RandomCommands(int seed)
     public TokenRole Role() => (TokenRole)(1 + Next(4));
 
     public Operation Operation() =>
-        Next(13) switch
+        Next(14) switch
         {
             0 => new PromoteOperation(Next(100)),
             1 => new CompareOperation([Text(), Text()], Next(2) == 0),
@@ -73,6 +73,7 @@ internal sealed class RandomCommands(int seed)
             9 => new DropDatabaseOperation(Text(), IfExists: false) { Move = new(Bytes(16)) },
             10 => new LoadDatabaseOperation(Text(), Text(), Long(), Replaces: false, Next(2) == 0)
             {
+                Origin = Next(2) == 0 ? null : new(new(Bytes(16)), Next(1000)),
                 Arrival = new(
                     new(Bytes(16)),
                     new(Bytes(16)),
@@ -81,8 +82,12 @@ internal sealed class RandomCommands(int seed)
                 ),
             },
             11 => new UseProtocolOperation(Protocol()),
+            12 => new SetTimelineOperation(Timeline(), new(Bytes(16))) { LacksMain = Next(2) == 0 },
             _ => new RevokeTokenOperation(Text()),
         };
+
+    private Timeline Timeline() =>
+        Next(2) == 0 ? new(new(Bytes(16))) : Timeline().BranchAt(new(Bytes(16)), Next(1000), Next(1000), sharesLog: Next(2) == 0);
 
     private Arrival.Token ArrivingToken() =>
         new(new(Text(), Role(), [Text()], 1 + Next(1000), Bytes(CreateTokenOperation.HashBytes), MustBeFirst: false), Long());

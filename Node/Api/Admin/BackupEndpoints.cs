@@ -9,7 +9,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
-using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
@@ -48,9 +47,6 @@ internal sealed class BackupEndpoints(
 
     /// <summary>Bytes to read from a request before the disk space is checked again.</summary>
     private const int PieceBytes = 1 << 20;
-
-    /// <summary>An upload is synced in steps of this size. One sync of gigabytes would delay those of the log.</summary>
-    private const int SyncBytes = 16 * PieceBytes;
 
     public static void Map(IEndpointRouteBuilder routes)
     {
@@ -98,10 +94,12 @@ internal sealed class BackupEndpoints(
             await SendAsync(context, path);
             return Results.Empty;
 
-            // All applications have one share together, which leaves a place for the operator. A slow download does not keep it.
+            // Applications take turns in one place, which leaves the other for the operator. A slow download does not keep it.
             async Task<(IReadOnlyList<BackupDescription>, Failure?)> MakeAsync()
             {
-                using Gate.Slot? slot = ClientAccess.Of(context).Share is null ? null : gates.Transfers.Enter("applications");
+                var share = ClientAccess.Of(context).Share;
+                using var turn = share is null ? null : await gates.BackupTurns.TakeAsync(share, context.RequestAborted);
+                using Gate.Slot? slot = share is null ? null : gates.Transfers.Enter("applications");
                 return await backupMaker.BackUpAsync(name.Value, isStrong, folder, context.RequestAborted);
             }
         });
@@ -135,9 +133,18 @@ internal sealed class BackupEndpoints(
     private async Task<IResult> ListAsync(HttpContext context, StoredBackups stored)
     {
         var (backups, failure) = await stored.ListAsync(context.RequestAborted);
+        var timeline = topology.Timeline;
+        var own = BackupName.Select(backups, timeline?.Parts ?? []).ToHashSet();
         var answers = backups
             .Reverse()
-            .Select(b => new BackupAnswer(b.ToString(), b.MadeAt, b.Index, b.IsOfOtherCluster(topology.ClusterId)));
+            .Select(b => new BackupAnswer(
+                b.ToString(),
+                b.MadeAt,
+                b.Index,
+                timeline is null || !b.IsOf(timeline),
+                b.Timeline,
+                own.Contains(b)
+            ));
         return failure is null
             ? Results.Json(new BackupsAnswer(topology.Self.Value, [.. answers]), ApiJsonContext.Default.BackupsAnswer)
             : Problem.ToResult(failure);
@@ -173,6 +180,7 @@ internal sealed class BackupEndpoints(
             var failure = await stored.ExtractAsync(
                 request.Backup,
                 request.At,
+                request.Timeline,
                 source.Value,
                 request.Tokens,
                 folder,
@@ -221,26 +229,42 @@ internal sealed class BackupEndpoints(
     /// <summary>During a restore, the name may be given to another tenant, whose data the file must not replace.</summary>
     private long CreationOf(DatabaseName name) => authority.CreationOf(name.Value) ?? monitor.View.LastLogIndex.Value;
 
-    /// <summary>If the name was given to another tenant since the backup, that one's tokens must not open the earlier one's data.</summary>
-    private Failure? RefusalOfLaterTenant(string name, BackupDescription backup, List<StoredToken> ownTokens) =>
-        (backup.ClusterId, backup.Database) == (topology.ClusterId, name)
-        && authority.CreationOf(name) > backup.Index
-        && tokens.Current?.For(name).Where(t => t.CreatedMs > backup.TimeMs).ExceptBy(ownTokens.Select(t => t.Id), t => t.Id).ToList()
-            is [_, ..] later
-            ? new(
-                FailureCode.Conflict,
-                $"\"{name}\" was created again after the backup, and may belong to another tenant now. These newer tokens would "
-                    + $"read the earlier data: {NameList.Abbreviate(later.ConvertAll(t => t.Name))}. Nothing was restored; use another "
-                    + "name, or first revoke them or drop the database. If they are the backup's own, restore it with its tokens."
-            )
-            : null;
+    /// <summary>
+    /// Whether a backup from this cluster's history, or from a branch of it, has another database than the one that has its name now. The
+    /// backup of an unrelated cluster is like any imported file: the operator has brought it here for this database.
+    /// </summary>
+    private bool IsOfOtherDatabase(BackupDescription backup)
+    {
+        if (
+            topology.Timeline is not { } own
+            || backup.Timeline?.IsRelatedTo(own) != true
+            || authority.IdOf(backup.Database) is not { Creation: > 0 } current
+        )
+        {
+            return false;
+        }
+
+        // A backup of DistDb 0.5 has no origin. It has the same database if that has existed since before the backup, in the same log.
+        return backup.Origin is { } origin
+            ? origin != authority.OriginOf(backup.Database)
+            : !own.Log.Any(part => part.Timeline.Id == backup.TimelineId && current.Creation <= Math.Min(backup.Index, part.LastIndex));
+    }
+
+    /// <summary>If a name was given to another tenant, that tenant's tokens must not open the data of the earlier one.</summary>
+    private static Failure RefusalOfOtherTenant(string name, List<StoredToken> otherTokens) =>
+        new(
+            FailureCode.Conflict,
+            $"\"{name}\" is not the database in the backup: another one has had this name, and may belong to another tenant. These tokens "
+                + $"would read the earlier data: {NameList.Abbreviate(otherTokens.ConvertAll(t => t.Name))}. Nothing was restored; use "
+                + "another name, or first revoke them or drop the database. If they are the backup's own, restore it with its tokens."
+        );
 
     /// <exception cref="RequestRejectedException">The backup has no valid tokens.</exception>
     private static List<StoredToken> ReadTokens(string folder, string database)
     {
         try
         {
-            return [.. (TokenFile.Read(folder) ?? throw new InvalidDataException("The backup has no tokens.")).OnlyFor(database)];
+            return [.. (TokenFile.Read(folder) ?? throw new InvalidDataException("The backup has no tokens.")).For(database)];
         }
         catch (InvalidDataException e)
         {
@@ -280,7 +304,7 @@ internal sealed class BackupEndpoints(
             throw new RequestRejectedException(FailureCode.BadRequest, $"{e.Message.TrimEnd('.')}. Nothing was restored.");
         }
 
-        FileRemoval.Delete(tar);
+        TemporaryFile.Delete(tar);
         return listed.Contains(database)
             ? DatabaseFile.PathIn(folder, database)
             : throw new RequestRejectedException(
@@ -295,12 +319,16 @@ internal sealed class BackupEndpoints(
     private async Task<IResult> LoadAsync(RestoredFile file, long started, HttpContext context)
     {
         var (path, name, replaces, wanted, warnings) = file;
-        var ownTokens = file.TokensOf is { } source ? ReadTokens(Path.GetDirectoryName(path)!, source) : [];
+        var backupTokens = file.TokensOf is { } source ? ReadTokens(Path.GetDirectoryName(path)!, source) : [];
         var backup = BackupFile.Describe(path);
-        if (backup is not null && RefusalOfLaterTenant(name.Value, backup, ownTokens) is { } reused)
+        var otherTokens = (tokens.Current?.For(name.Value) ?? []).ExceptBy(backupTokens.Select(t => t.Id), t => t.Id).ToList();
+        if (otherTokens.Count > 0 && backup?.Database == name.Value && IsOfOtherDatabase(backup))
         {
-            return Problem.ToResult(reused);
+            return Problem.ToResult(RefusalOfOtherTenant(name.Value, otherTokens));
         }
+
+        // With its own tokens and no others, it is the backup's database again, so its other backups can be restored too.
+        var origin = file.TokensOf == name.Value && otherTokens.Count == 0 ? backup?.Origin : null;
 
         var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
         var hasForeignKeys = local.Contains(name.Value) ? local.HasForeignKeys(name.Value) : foreignKeys;
@@ -332,14 +360,15 @@ internal sealed class BackupEndpoints(
                 foreignKeys,
                 ClientAccess.Of(context).BeginChange(),
                 file.AsOf,
-                context.RequestAborted
+                context.RequestAborted,
+                origin
             )
         )
         {
             case WriteResult.Done { Index: var index }:
                 var caller = ClientAccess.Of(context).Caller;
                 var restored = await tokens.RestoreAsync(
-                    ownTokens,
+                    backupTokens.Where(token => token.Databases.Count == 1),
                     name.Value,
                     caller,
                     () => authority.CreationOf(name.Value) <= index.Value,
@@ -435,7 +464,7 @@ internal sealed class BackupEndpoints(
         {
             if (Directory.Exists(folder))
             {
-                FileRemoval.DeleteFolder(folder);
+                TemporaryFile.DeleteFolder(folder);
             }
         }
     }
@@ -467,10 +496,6 @@ internal sealed class BackupEndpoints(
             count = await context.Request.Body.ReadAtLeastAsync(piece, piece.Length, throwOnEndOfStream: false, context.RequestAborted);
             await file.WriteAsync(piece.AsMemory(0, count), context.RequestAborted);
             arrived += count;
-            if (arrived % SyncBytes == 0)
-            {
-                FileSync.Sync(file);
-            }
         } while (count == piece.Length);
     }
 
@@ -521,8 +546,17 @@ internal sealed record BackupsAnswer(int Node, IReadOnlyList<BackupAnswer> Backu
 
 /// <summary>A scheduled backup.</summary>
 /// <param name="Index">The last log entry included.</param>
-/// <param name="IsOfOtherCluster">Whether another cluster has made it, such as the one from which this was restored.</param>
-internal sealed record BackupAnswer(string Name, DateTimeOffset MadeAt, long Index, bool IsOfOtherCluster);
+/// <param name="IsOfOtherCluster">Whether another timeline has made it, such as the one from which this cluster was restored.</param>
+/// <param name="Timeline">The short id of that timeline; null if the name does not contain it.</param>
+/// <param name="IsOfOwnHistory">Whether it is a state of this cluster's timeline, or of an ancestor before the branch.</param>
+internal sealed record BackupAnswer(
+    string Name,
+    DateTimeOffset MadeAt,
+    long Index,
+    bool IsOfOtherCluster,
+    string? Timeline,
+    bool IsOfOwnHistory
+);
 
 /// <summary>The body of <c>POST /backups/restore</c>.</summary>
 /// <param name="Database">The database to create.</param>
@@ -531,6 +565,7 @@ internal sealed record BackupAnswer(string Name, DateTimeOffset MadeAt, long Ind
 /// <param name="At">A time, the number of a log entry, or <c>last</c>; null to restore the backup unchanged.</param>
 /// <param name="Replace">Whether to overwrite an existing database.</param>
 /// <param name="Tokens">Whether to bring back the tokens that were valid only for the source at that point.</param>
+/// <param name="Timeline">The timeline to restore from; null for this cluster's own and its ancestors.</param>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
 internal sealed record RestoreRequest(
     [property: JsonRequired] string Database,
@@ -538,7 +573,8 @@ internal sealed record RestoreRequest(
     string? Backup,
     string? At,
     bool Replace = false,
-    bool Tokens = false
+    bool Tokens = false,
+    string? Timeline = null
 );
 
 /// <summary>The response of <c>POST /restore/{database}</c> and <c>POST /backups/restore</c>.</summary>

@@ -27,11 +27,12 @@ internal sealed class Gates(int requestsMax)
 
     /// <summary>Backups and restores. Each needs disk space and time.</summary>
     public Gate Transfers { get; } =
-        new(
-            2,
-            "This node is already running two backups or restores, or one for a token without the role admin. "
-                + "Nothing was done; try again later, or back up from another node."
-        );
+        new(2, "This node is already running two backups or restores. Nothing was done; try again later, or back up from another node.");
+
+    /// <summary>
+    /// Backups for tokens without the role admin, while their files are written. <see cref="Downloads"/> limits how many wait.
+    /// </summary>
+    public TurnQueue BackupTurns { get; } = new();
 
     /// <summary>Backups for tokens without the role admin, until their last byte. Each keeps its file on the disk.</summary>
     public Gate Downloads { get; } =

@@ -178,6 +178,7 @@ internal static class ClusterDiagnosis
             Tokens(nodes),
             Settings(nodes),
             Backups(nodes),
+            .. BackupWarnings(nodes),
             Archive(nodes),
             Check(
                 "outbox",
@@ -405,6 +406,35 @@ internal static class ClusterDiagnosis
                 : "The first backup is not complete yet.",
             "Check the target, its credentials and its free space. Nodes try again within five minutes."
         );
+
+    /// <summary>Warnings about the target of the backups, although backups succeed; usually none.</summary>
+    private static IEnumerable<Diagnosis> BackupWarnings(NodeStatus[] nodes) =>
+        new[]
+        {
+            Check(
+                "backup files",
+                nodes,
+                n =>
+                    n.Backups is { Damaged: { } names } backups
+                        ? $"reports damaged files in {backups.Target}, for {string.Join(", ", names)}"
+                        : null,
+                good: "",
+                "The newest backup does not use them. Check the storage, and run distdb backup --check to see which earlier points can "
+                    + "still be restored. This warning ends after a day."
+            ),
+            Check(
+                "backup target",
+                nodes,
+                n =>
+                    n.Backups is { OtherWriters: { } timelines } backups
+                        ? $"shares {backups.Target} with another running cluster (timeline {string.Join(", ", timelines)})"
+                        : null,
+                good: "",
+                "Give each cluster its own --backup-to and --archive. While both have backups there, --restore-from needs --timeline."
+            ),
+        }
+            .Where(check => !check.Ok)
+            .Select(Warn);
 
     private static Diagnosis Archive(NodeStatus[] nodes) =>
         Check(

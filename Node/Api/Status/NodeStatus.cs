@@ -87,6 +87,9 @@ internal sealed record NodeStatus
     /// <summary>The cluster's id; null until the first leader has assigned it.</summary>
     public required Guid? ClusterId { get; init; }
 
+    /// <summary>The cluster's timeline. Null until it is known, for limited tokens, in events and for other nodes.</summary>
+    public TimelineStatus? Timeline { get; init; }
+
     public required IReadOnlyList<PeerStatus> Peers { get; init; }
 
     /// <summary>All databases. Null in events and for other nodes, because there may be thousands.</summary>
@@ -113,6 +116,7 @@ internal sealed record NodeStatus
                 Machine = null,
                 Backups = null,
                 Archive = null,
+                Timeline = null,
                 Outbox = null,
                 Verifying = null,
                 LastDivergence = null,
@@ -188,12 +192,17 @@ internal sealed record OutboxStatus(int Waiting, int Conflicts, long Bytes, long
 /// <param name="KeptCount">How many are kept.</param>
 /// <param name="NextAt">When the node makes its next attempt; in the past during one, and null before the first.</param>
 /// <param name="LastFailure">Null if there was none since the node's start.</param>
+/// <param name="Damaged">The first databases whose stored backups were found damaged within the last day, and were replaced; or
+/// null.</param>
+/// <param name="OtherWriters">The timelines of other clusters that store backups in the same target; or null.</param>
 internal sealed record BackupScheduleStatus(
     string Target,
     double IntervalS,
     int KeptCount,
     DateTimeOffset? NextAt,
-    FailureStatus? LastFailure
+    FailureStatus? LastFailure,
+    IReadOnlyList<string>? Damaged = null,
+    IReadOnlyList<string>? OtherWriters = null
 );
 
 /// <summary>A node's log archive.</summary>

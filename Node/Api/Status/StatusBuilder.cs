@@ -24,6 +24,7 @@ internal sealed class StatusBuilder(
     private const int ReasonLengthMax = 1000;
 
     private const int MovesMax = 100;
+    private const int NamesMax = 10;
 
     private readonly long _started = Stopwatch.GetTimestamp();
     private readonly CommitTimes _commits = new(timeouts.Time);
@@ -60,7 +61,15 @@ internal sealed class StatusBuilder(
             ArchivedIndex = view.ArchivedIndex?.Value,
             NewestBackupAt = backups?.NewestAt,
             Backups = backups is { Options: var schedule }
-                ? new(schedule.Target, schedule.Interval.TotalSeconds, schedule.KeptCount, backups.NextAt, Shorten(backups.LastFailure))
+                ? new(
+                    schedule.Target,
+                    schedule.Interval.TotalSeconds,
+                    schedule.KeptCount,
+                    backups.NextAt,
+                    Shorten(backups.LastFailure),
+                    Shorten(backups.RecentlyDamaged),
+                    Shorten(backups.OtherWriters)
+                )
                 : null,
             Archive = view.Archive is { } a
                 ? new(a.Target, a.Interval.TotalSeconds, _commits.SecondsBehind(a.Index.Value), Shorten(a.LastFailure))
@@ -73,6 +82,7 @@ internal sealed class StatusBuilder(
             Repair = view.Repair,
             LastDivergence = view.LastDivergence is { } d ? new(d.Database, d.Since, d.Reason, d.MayBeNonDeterministic) : null,
             ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
+            Timeline = listsDatabases && topology.Timeline is { } timeline ? TimelineStatus.Of(timeline) : null,
             Peers = [.. topology.Peers.Select(peer => Peer(peer, view.CommitIndex))],
             Databases = listsDatabases ? [.. local.Names.Select(d => new DatabaseStatus(d, local.BytesOf(d)))] : null,
             Versions = new(BuildVersion.Current, local.SqliteVersion, Environment.Version.ToString())
@@ -112,6 +122,8 @@ internal sealed class StatusBuilder(
 
     private static FailureStatus? Shorten(FailureStatus? failure) =>
         failure is null ? null : failure with { Reason = failure.Reason[..Math.Min(failure.Reason.Length, ReasonLengthMax)] };
+
+    private static List<string>? Shorten(IReadOnlyList<string> names) => names.Count == 0 ? null : [.. names.Take(NamesMax)];
 
     private static long? LastContactMs(PeerView peer) =>
         peer.Link.Silence is { } silence ? Math.Max(0, (long)silence.TotalMilliseconds) : null;

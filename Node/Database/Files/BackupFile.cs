@@ -1,4 +1,8 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Database.Files;
@@ -9,10 +13,10 @@ namespace DistDb.Node.Database.Files;
 /// </summary>
 internal static class BackupFile
 {
-    /// <summary>Creates the table, which has one row.</summary>
+    /// <summary>Creates the table, which has one row. Its column <c>cluster_id</c> contains the id of the timeline.</summary>
     private const string Create =
         $"CREATE TABLE {Table}(database TEXT NOT NULL, applied_index INTEGER NOT NULL, time_ms INTEGER NOT NULL, "
-        + "cluster_id BLOB, foreign_keys INTEGER NOT NULL, sqlite_version TEXT)";
+        + "cluster_id BLOB, foreign_keys INTEGER NOT NULL, sqlite_version TEXT, branch TEXT, origin TEXT, last_write INTEGER)";
 
     private const string Table = InternalSchema.Prefix + "backup";
 
@@ -39,20 +43,7 @@ internal static class BackupFile
                 PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
                 PlainSqlite.Run(connection, "BEGIN");
                 DatabaseFile.DropInternals(connection);
-
-                PlainSqlite.Run(connection, Create);
-                using (var insert = connection.CreateCommand())
-                {
-                    insert.CommandText = $"INSERT INTO {Table} VALUES ($database, $index, $time, $cluster, $foreignKeys, $sqlite)";
-                    insert.Parameters.AddWithValue("$database", description.Database);
-                    insert.Parameters.AddWithValue("$index", description.Index);
-                    insert.Parameters.AddWithValue("$time", description.TimeMs);
-                    insert.Parameters.AddWithValue("$cluster", description.ClusterId?.ToByteArray() ?? (object)DBNull.Value);
-                    insert.Parameters.AddWithValue("$foreignKeys", description.ForeignKeys ? 1 : 0);
-                    insert.Parameters.AddWithValue("$sqlite", description.SqliteVersion ?? (object)DBNull.Value);
-                    insert.ExecuteNonQuery();
-                }
-
+                Store(connection, description);
                 PlainSqlite.Run(connection, "COMMIT");
                 isCompacted = CompactCopy.TryWrite(connection, path, mayKeepPages: true, cancellation);
             }
@@ -63,6 +54,7 @@ internal static class BackupFile
                 File.Move(copy, path);
             }
 
+            TemporaryFile.Delete(copy);
             DatabaseFile.Delete(copy);
         }
         catch (SqliteException e)
@@ -76,16 +68,16 @@ internal static class BackupFile
         }
     }
 
-    /// <summary>Marks a backup as that of a later entry, up to which its database has not changed.</summary>
+    /// <summary>Replaces the description of a backup with that of a later entry, up to which its database has not changed.</summary>
     /// <exception cref="IOException">The file could not be written.</exception>
     /// <exception cref="InvalidDataException">SQLite cannot read it.</exception>
-    public static void Advance(string path, long index, long timeMs)
+    public static void Advance(string path, BackupDescription description)
     {
         try
         {
             using var connection = PlainSqlite.Open(path);
-            PlainSqlite.Run(connection, "PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF");
-            PlainSqlite.Run(connection, FormattableString.Invariant($"UPDATE {Table} SET applied_index = {index}, time_ms = {timeMs}"));
+            PlainSqlite.Run(connection, $"PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF; DROP TABLE {Table}");
+            Store(connection, description);
         }
         catch (SqliteException e) when (e.SqliteErrorCode is SqliteErrors.Error or SqliteErrors.Corrupt or SqliteErrors.NotADatabase)
         {
@@ -110,8 +102,8 @@ internal static class BackupFile
 
             using var command = connection.CreateCommand();
 
-            // Earlier backups lack the last column.
-            command.CommandText = $"SELECT *, NULL FROM {Table}";
+            // Earlier backups lack the last columns.
+            command.CommandText = $"SELECT *, NULL, NULL, NULL, NULL FROM {Table}";
             using var row = command.ExecuteReader();
             return row.Read()
                 ? new(
@@ -120,28 +112,91 @@ internal static class BackupFile
                     row.GetInt64(2),
                     row.IsDBNull(3) ? null : new Guid((byte[])row[3]),
                     row.GetInt64(4) != 0,
-                    row.IsDBNull(5) ? null : row.GetString(5)
+                    TextAt(5)
                 )
+                {
+                    Branch = Branch.Parse(TextAt(6)),
+                    Origin = DatabaseOrigin.Parse(TextAt(7)),
+                    LastWrite = row.IsDBNull(8) ? null : row.GetInt64(8),
+                }
                 : null;
+
+            string? TextAt(int column) => row.IsDBNull(column) ? null : row.GetString(column);
         }
-        catch (Exception e) when (e is SqliteException or InvalidCastException or ArgumentException or InvalidOperationException)
+        catch (Exception e)
+            when (e is SqliteException or InvalidCastException or ArgumentException or InvalidOperationException or InvalidDataException)
         {
             // The table may have been created by another program.
             return null;
         }
+    }
+
+    private static void Store(SqliteConnection connection, BackupDescription description)
+    {
+        PlainSqlite.Run(connection, Create);
+        using var insert = connection.CreateCommand();
+        (string Name, object? Value)[] columns =
+        [
+            ("$database", description.Database),
+            ("$index", description.Index),
+            ("$time", description.TimeMs),
+            ("$timeline", description.TimelineId?.ToByteArray()),
+            ("$foreignKeys", description.ForeignKeys ? 1 : 0),
+            ("$sqlite", description.SqliteVersion),
+            ("$branch", description.Branch?.ToString()),
+            ("$origin", description.Origin?.ToString()),
+            ("$lastWrite", description.LastWrite),
+        ];
+        insert.CommandText = $"INSERT INTO {Table} VALUES ({string.Join(", ", columns.Select(column => column.Name))})";
+        foreach (var (name, value) in columns)
+        {
+            insert.Parameters.AddWithValue(name, value ?? DBNull.Value);
+        }
+
+        insert.ExecuteNonQuery();
     }
 }
 
 /// <summary>Describes a backup.</summary>
 /// <param name="Index">The last log entry that the copy includes.</param>
 /// <param name="TimeMs">That entry's time, in milliseconds since 1970 UTC.</param>
+/// <param name="TimelineId">The id of that entry's timeline. DistDb 0.5 stored the cluster's id, which is that of its only
+/// timeline.</param>
 /// <param name="ForeignKeys">Whether the database enforces foreign keys.</param>
 /// <param name="SqliteVersion">The version of SQLite that executed its writes; null if unknown.</param>
 internal sealed record BackupDescription(
     string Database,
     long Index,
     long TimeMs,
-    Guid? ClusterId,
+    [property: JsonPropertyName("cluster_id")] Guid? TimelineId,
     bool ForeignKeys,
     string? SqliteVersion = null
-);
+)
+{
+    /// <inheritdoc cref="Timeline.Branch"/>
+    [JsonConverter(typeof(BranchConverter))]
+    public Branch? Branch { get; init; }
+
+    /// <summary>The database's lasting identity; null if it is unknown, as in the backups of DistDb 0.5.</summary>
+    public DatabaseOrigin? Origin { get; init; }
+
+    /// <summary>The checksum of the last write in the log up to <see cref="Index"/>, which identifies that log; null if unknown.</summary>
+    public long? LastWrite { get; init; }
+
+    /// <summary>The timeline of <see cref="Index"/>; null if the backup names none.</summary>
+    [JsonIgnore]
+    public Timeline? Timeline => TimelineId is { } id ? new(id, Branch) : null;
+
+    /// <summary>The same backup on a timeline.</summary>
+    public BackupDescription On(Timeline? timeline) => this with { TimelineId = timeline?.Id, Branch = timeline?.Branch };
+
+    /// <summary>Stores a branch as its text. Nested objects would exceed the depth that JSON readers accept.</summary>
+    internal sealed class BranchConverter : JsonConverter<Branch>
+    {
+        public override Branch? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            Branch.Parse(reader.GetString());
+
+        public override void Write(Utf8JsonWriter writer, Branch value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(value.ToString());
+    }
+}

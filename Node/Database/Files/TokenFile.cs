@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using DistDb.Node.Commands;
@@ -14,6 +15,9 @@ internal static partial class TokenFile
 {
     /// <summary>The file's name in a backup's archive and folder. No database can have it.</summary>
     public const string Name = "tokens.json";
+
+    /// <summary>The SHA-256 of the file if there are no tokens, in hexadecimal. Such a file need not be read.</summary>
+    public static string Sha256OfNone { get; } = Convert.ToHexStringLower(SHA256.HashData("[]"u8));
 
     /// <summary>Creates or replaces the file in a folder.</summary>
     /// <exception cref="IOException">The disk failed, or is full.</exception>

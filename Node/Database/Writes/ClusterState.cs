@@ -12,7 +12,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
-        // The cluster's id, master, schema policy and protocol version. Without a row, a setting has its default.
+        // The cluster's id, master, schema policy and protocol version, and see LineageTable. Without a row, a setting has its default.
         "CREATE TABLE IF NOT EXISTS _distdb_settings(name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
         // The members in the log's format, so that snapshots contain them.
         "CREATE TABLE IF NOT EXISTS _distdb_membership(id INTEGER PRIMARY KEY CHECK (id = 1), members BLOB NOT NULL)",
@@ -74,6 +74,12 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>The moves of databases to and from other clusters.</summary>
     public MoveTable Moves { get; } = new(connection);
 
+    /// <summary>The timeline, and the origins of databases.</summary>
+    public LineageTable Lineage { get; } = new(connection);
+
+    /// <summary>The cluster's timeline as of the last commit; null before the entry that sets the cluster's id.</summary>
+    public Timeline? Timeline => Lineage.Committed.Timeline ?? (Id is { } id ? new(id) : null);
+
     /// <summary>Reads the properties when the file was opened.</summary>
     public void Read()
     {
@@ -81,6 +87,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         Tokens.Read();
         Queries.Read();
         Moves.Read();
+        Lineage.Read();
     }
 
     /// <summary>Ends an entry. If it was committed, reads again what it may have changed.</summary>
@@ -94,6 +101,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         Tokens.EndEntry(isCommitted);
         Queries.EndEntry(isCommitted);
         Moves.EndEntry(isCommitted);
+        Lineage.EndEntry(isCommitted);
     }
 
     public void SetId(Guid id) => Set("id", value => value.Bind(2, id.ToByteArray()));

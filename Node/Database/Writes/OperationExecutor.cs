@@ -15,6 +15,10 @@ internal sealed class OperationExecutor(ClusterState state)
             SaveQueryOperation { Query: var query } => state.Queries.CheckLimits(query),
             CreateTokenOperation create => state.Tokens.CheckNew([StoredToken.Of(create, entry.TimeMs)]),
             LoadDatabaseOperation { Arrival: { } arrival } load => state.Tokens.CheckNew(arrival.Tokens.Select(StoredToken.Of), load.Name),
+            SetTimelineOperation set when set.Replaces != state.Timeline?.Id => new(
+                FailureCode.Conflict,
+                "The cluster has already begun another timeline. Nothing was changed."
+            ),
             _ => null,
         };
 
@@ -49,6 +53,9 @@ internal sealed class OperationExecutor(ClusterState state)
             case UseProtocolOperation { Version: var version }:
                 state.RaiseProtocol(version);
                 return null;
+            case SetTimelineOperation:
+                state.Lineage.Apply(operation);
+                return null;
             case CompareOperation or RecordReadsOperation:
                 return null;
             case UseSqliteOperation { Fingerprint: var fingerprint }:
@@ -65,6 +72,7 @@ internal sealed class OperationExecutor(ClusterState state)
                 }
 
                 state.Registry.Drop(staging, entry.Index);
+                state.Lineage.Apply(load);
                 return load.Arrival is null ? null : Receive(load, entry);
             case CreateDatabaseOperation { Name: var name, IfNotExists: var isOptional, ForeignKeys: var foreignKeys }:
                 if (!state.Registry.Contains(name))
@@ -79,6 +87,7 @@ internal sealed class OperationExecutor(ClusterState state)
                 {
                     state.Registry.Drop(name, entry.Index);
                     state.Queries.DeleteAll(name);
+                    state.Lineage.Apply(operation);
 
                     // Clients need their tokens to learn the address of a database that has moved.
                     if (state.Moves.Apply(name, operation) is null)

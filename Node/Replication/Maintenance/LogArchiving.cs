@@ -3,7 +3,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Storage;
@@ -15,18 +14,22 @@ internal sealed partial class LogArchiving : IDisposable
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Short, because the node is stopping.</summary>
-    private static readonly TimeSpan _lastUploadTimeout = TimeSpan.FromSeconds(3);
+    /// <summary>Short, because the node is stopping, or because a segment waits to be closed.</summary>
+    private static readonly TimeSpan _storeWaitMax = TimeSpan.FromSeconds(3);
 
     private readonly RaftStorage _storage;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
+    private readonly TimelineGuard _guard;
+    private readonly ArchiveCheck _check;
     private readonly LogArchiver _archiver;
     private readonly DiskAccount _disk;
     private readonly ArchiveUploader? _uploader;
     private readonly LogArchiveOptions _options;
     private volatile FailureStatus? _writeFailure;
     private volatile FailureStatus? _uploadFailure;
+    private volatile FailureStatus? _checkFailure;
+    private volatile bool _isChecking = true;
 
     public LogArchiving(
         NodeId self,
@@ -35,12 +38,14 @@ internal sealed partial class LogArchiving : IDisposable
         DatabaseSet databases,
         ReplicaPosition position,
         LocalReplayResults replayed,
+        TimelineGuard guard,
         NodeRuntime runtime,
         ILogger logger
     )
     {
         var time = runtime.Time;
         (_storage, _time, _logger, _options) = (storage, time, logger, options);
+        (_guard, _check) = (guard, new(options, self, guard));
 
         // The archive may be on the node's disk.
         _disk = DiskAccount.Open(options.Folder, "the archive", runtime);
@@ -49,7 +54,7 @@ internal sealed partial class LogArchiving : IDisposable
             self,
             storage,
             () => position.AppliedOf(lane: null),
-            () => storage.ClusterId ?? Guid.Empty,
+            () => _check.Timeline,
             replayed.OverruledAt,
             index => databases.FingerprintAt(index.Value),
             databases.Extensions.Fingerprint,
@@ -101,12 +106,14 @@ internal sealed partial class LogArchiving : IDisposable
             _options.Target,
             _options.Interval,
             StoredIndex,
-            new[] { _writeFailure, _uploadFailure }.OfType<FailureStatus>().MaxBy(f => (!f.IsResolved, f.At))
+            new[] { _writeFailure, _uploadFailure, _checkFailure }.OfType<FailureStatus>().MaxBy(f => (!f.IsResolved, f.At))
         );
 
+    /// <summary>Whether the archive can be read, but has not been compared with the log yet. Thread safe.</summary>
+    public bool IsChecking => _isChecking;
+
     /// <summary>Archives what is applied, until cancelled.</summary>
-    /// <param name="raft">Confirms where the log ends.</param>
-    public async Task RunAsync(RaftLoop raft, CancellationToken cancellationToken)
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
         var uploading = _uploader?.RunAsync(cancellationToken) ?? Task.CompletedTask;
         using var timer = new PeriodicTimer(_interval, _time);
@@ -114,7 +121,8 @@ internal sealed partial class LogArchiving : IDisposable
         {
             while (await timer.WaitForNextTickAsync(cancellationToken))
             {
-                await ConfirmEndAsync(raft, cancellationToken);
+                await ConfirmEndAsync(cancellationToken);
+                await CheckAsync(_archiver.IsDue, cancellationToken);
                 Sweep(isLast: false);
                 if (uploading.IsFaulted)
                 {
@@ -132,28 +140,28 @@ internal sealed partial class LogArchiving : IDisposable
     }
 
     /// <summary>Asks a majority where the log ends now, for at most a second. Thread safe.</summary>
-    public async Task ConfirmEndAsync(RaftLoop raft, CancellationToken cancellationToken)
-    {
-        using var timeout = _time.DeadlineAfter(_interval).CancelAfter(cancellationToken);
-        var nowMs = _time.GetUtcNow().ToUnixTimeMilliseconds();
-        try
-        {
-            var index = await raft.ReadIndexAsync(timeout.Token);
-            _archiver.ConfirmedEnd = _storage.ClusterId is { } id ? new(id, index.Value, nowMs) : null;
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            // Without a majority, this node cannot know whether the others write.
-        }
-    }
+    public async Task ConfirmEndAsync(CancellationToken cancellationToken) =>
+        _archiver.ConfirmedEnd = await _guard.ConfirmEndAsync(cancellationToken) ?? _archiver.ConfirmedEnd;
 
     /// <summary>Archives the rest, once nothing more is applied.</summary>
     public async Task FinishAsync()
     {
+        using (var timeout = new CancellationTokenSource(_storeWaitMax, _time))
+        {
+            try
+            {
+                await CheckAsync(isClosing: true, timeout.Token);
+            }
+            catch (OperationCanceledException)
+            {
+                // The log keeps the entries until the next start.
+            }
+        }
+
         Sweep(isLast: true);
         if (_uploader is not null)
         {
-            using var timeout = new CancellationTokenSource(_lastUploadTimeout, _time);
+            using var timeout = new CancellationTokenSource(_storeWaitMax, _time);
             await _uploader.FinishAsync(timeout.Token);
         }
     }
@@ -163,6 +171,40 @@ internal sealed partial class LogArchiving : IDisposable
         _archiver.Dispose();
         _uploader?.Dispose();
         _disk.Dispose();
+    }
+
+    /// <summary>Compares the archive with the log when the node starts or the timeline changes, and looks for a second writer.</summary>
+    /// <param name="isClosing">Whether the open segment is closed next.</param>
+    private async Task CheckAsync(bool isClosing, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (isClosing)
+            {
+                using var timeout = _time.DeadlineAfter(_storeWaitMax).CancelAfter(cancellationToken);
+                _check.LookForRival(ArchivedIndex.Next, timeout.Token);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or OperationCanceledException)
+        {
+            // An outage of the store must not stop the archive on this node's disk. Writing or uploading the segment reports it.
+        }
+
+        try
+        {
+            await _check.RunAsync(cancellationToken);
+            (_checkFailure, _isChecking) = (FailureStatus.Resolve(_checkFailure), _check.Timeline is null);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            var reason = FailureStatus.ReasonOf(_options.Target, e.Message);
+            if (_checkFailure is not { IsResolved: false })
+            {
+                LogCheckFailed(_options.Target, reason);
+            }
+
+            (_checkFailure, _isChecking) = (new(_time.GetUtcNow(), reason, IsResolved: false), false);
+        }
     }
 
     /// <summary>The archive may grow as long as the databases may. After that, the log keeps the few entries that still come.</summary>
@@ -218,4 +260,12 @@ internal sealed partial class LogArchiving : IDisposable
         Message = "All waiting files of the log archive were uploaded to {Target}."
     )]
     private partial void LogUploadRecovered(string target);
+
+    [LoggerMessage(
+        EventId = 469,
+        Level = LogLevel.Warning,
+        Message = "The log archive in {Target} cannot be continued yet: {Reason}. No data is lost: the log keeps all entries that are not "
+            + "archived, and grows. Retrying; make sure that the disk has enough space."
+    )]
+    private partial void LogCheckFailed(string target, string reason);
 }

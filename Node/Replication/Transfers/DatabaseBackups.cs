@@ -7,6 +7,7 @@ using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Maintenance;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 
@@ -23,6 +24,7 @@ internal sealed class DatabaseBackups(
     NodeAvailability availability,
     HealthMonitor health,
     SourceConfirmation sources,
+    TimelineGuard timelines,
     NodeRuntime runtime
 )
 {
@@ -178,31 +180,38 @@ internal sealed class DatabaseBackups(
             return (null, new(FailureCode.NotReady, Detail));
         }
 
-        var point = new BackupDescription(
-            "",
-            content.Index,
-            content.TimeMs,
-            applied.ClusterId,
-            ForeignKeys: true,
-            databases.Library.Version
+        var lineage = rules!.Lineage;
+        var point = new BackupDescription("", content.Index, content.TimeMs, TimelineId: null, ForeignKeys: true, databases.Library.Version)
+        {
+            LastWrite = timelines.LastWriteAt(content.Index),
+        }.On(lineage.Timeline);
+        return (
+            new Snapshot(content, [.. content.Names.Select(VersionOf)], rules, databases.Extensions) { UploadIndex = uploadIndex },
+            null
         );
-        var versions = content.Names.Select(database => new DatabaseVersion(
-            point with
+
+        DatabaseVersion VersionOf(string database)
+        {
+            var creation = databases.CreationOf(database) ?? long.MaxValue;
+            var backup = point with
             {
                 Database = database,
                 ForeignKeys = !content.WithoutForeignKeys.Contains(database),
-            },
-            databases.CreationOf(database) ?? long.MaxValue,
-            content.Positions[database],
-            copyIndexes.GetValueOrDefault(database)
-        )
-        {
-            Problem =
-                content.Unreached.Contains(database) || !(isStrong ? health.IsTrusted(database) : health.CanServe(database))
-                    ? DescribeProblem(database)
+
+                // If the database was dropped since the snapshot, its name may already belong to another one.
+                Origin = creation <= content.Index ? lineage.OriginOf(new(database, creation)) : null,
+            };
+            var isLost = lineage.LacksMain && database == DatabaseName.Main.Value;
+            return new(backup, creation, content.Positions[database], copyIndexes.GetValueOrDefault(database))
+            {
+                IsLost = isLost,
+                Problem =
+                    isLost ? Lineage.LackOfMain
+                    : content.Unreached.Contains(database) || !(isStrong ? health.IsTrusted(database) : health.CanServe(database))
+                        ? DescribeProblem(database)
                     : null,
-        });
-        return (new Snapshot(content, [.. versions], rules!, databases.Extensions) { UploadIndex = uploadIndex }, null);
+            };
+        }
     }
 
     private string DescribeProblem(string database) =>

@@ -46,6 +46,8 @@ internal sealed class DatabaseLoader(
     private long _stagingSweptAtMs;
     private Task _stagingSweep = Task.CompletedTask;
 
+    private bool HasTimelines => applied.Rules.Protocol >= ProtocolVersion.Timelines;
+
     /// <inheritdoc cref="SqliteUpgrade.RefusalToRestore"/>
     public Failure? RefusalToRestore() => sqlite.RefusalToRestore();
 
@@ -60,6 +62,7 @@ internal sealed class DatabaseLoader(
     /// <param name="caller">The client that sent the file. The leader checks it for each piece.</param>
     /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>.</param>
     /// <param name="cancellationToken">Cancels the transfer. Once all pieces are replicated, the file may be loaded anyway.</param>
+    /// <param name="origin">See <see cref="LoadDatabaseOperation.Origin"/>.</param>
     public async Task<WriteResult> LoadAsync(
         string path,
         string name,
@@ -67,7 +70,8 @@ internal sealed class DatabaseLoader(
         bool foreignKeys,
         Caller caller,
         long? asOf,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        DatabaseOrigin? origin = null
     )
     {
         if (availability.Refusal(DatabaseName.Cluster) is { } refusal)
@@ -76,14 +80,19 @@ internal sealed class DatabaseLoader(
         }
 
         var command = new WriteCommand { Caller = caller, AsOf = asOf };
-        return await LoadAsync(path, LoadOf(name, replaces, foreignKeys), command, cancellationToken, cancellationToken);
+        return await LoadAsync(
+            path,
+            WithOrigin(LoadOf(name, replaces, foreignKeys), origin),
+            command,
+            cancellationToken,
+            cancellationToken
+        );
     }
 
     /// <summary>Like a restore, but for a new database that moves here from another cluster.</summary>
     public async Task<WriteResult> LoadArrivalAsync(
         string path,
-        string name,
-        bool foreignKeys,
+        BackupDescription backup,
         Arrival arrival,
         Caller caller,
         CancellationToken cancellationToken
@@ -92,7 +101,7 @@ internal sealed class DatabaseLoader(
             ? new WriteResult.NotDone(refusal)
             : await LoadAsync(
                 path,
-                LoadOf(name, replaces: false, foreignKeys) with
+                WithOrigin(LoadOf(backup.Database, replaces: false, backup.ForeignKeys), backup.Origin) with
                 {
                     Arrival = arrival,
                 },
@@ -108,11 +117,13 @@ internal sealed class DatabaseLoader(
     /// <param name="backups">The databases, including <c>main</c>.</param>
     /// <param name="folder">The folder with their files, which <see cref="ImportedFile.Prepare"/> has accepted.</param>
     /// <param name="tokens">The tokens to add to those that the cluster has.</param>
+    /// <param name="timeline">Records where the data comes from.</param>
     /// <returns>The reason for the failure, or null.</returns>
     public async Task<Failure?> LoadClusterAsync(
         IReadOnlyList<BackupDescription> backups,
         string folder,
         TokenSet tokens,
+        SetTimelineOperation timeline,
         CancellationToken cancellationToken
     )
     {
@@ -130,12 +141,21 @@ internal sealed class DatabaseLoader(
         foreach (var backup in backups)
         {
             var path = DatabaseFile.PathIn(folder, backup.Database);
-            var load = LoadOf(backup.Database, replaces: true, backup.ForeignKeys);
+            var load = WithOrigin(LoadOf(backup.Database, replaces: true, backup.ForeignKeys), backup.Origin);
             var result = await LoadAsync(path, load, step, cancellationToken, cancellationToken);
             if (result is WriteResult.NotDone { Failure: var failure })
             {
                 return failure;
             }
+        }
+
+        // Until its upgrade is complete, a cluster cannot record its ancestors. But it must not start with an empty main that looks good.
+        if (
+            (HasTimelines || timeline.LacksMain)
+            && await PersistAsync(step with { Operation = timeline }, cancellationToken) is { } unrecorded
+        )
+        {
+            return unrecorded;
         }
 
         return await DropAsync(
@@ -254,6 +274,9 @@ internal sealed class DatabaseLoader(
             _stagingSweep = Task.WhenAll(drops).LogFailureAsync(logger, "Dropping abandoned staging databases");
         }
     }
+
+    private LoadDatabaseOperation WithOrigin(LoadDatabaseOperation load, DatabaseOrigin? origin) =>
+        HasTimelines ? load with { Origin = origin } : load;
 
     /// <summary>Whether this node has no file of a database from which a restore could take the idempotency keys.</summary>
     private bool IsUnusable(string name) => databases.Missing.Contains(name) || availability.IsStoppedByBug(name);

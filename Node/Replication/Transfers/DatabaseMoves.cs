@@ -133,7 +133,17 @@ internal sealed class DatabaseMoves(
         {
             content.CopyTo(_ => path + ".copy", cancellationToken);
             var foreignKeys = !content.WithoutForeignKeys.Contains(name);
-            var backup = new BackupDescription(name, content.Index, content.TimeMs, arrival.Source, foreignKeys, databases.Library.Version);
+            var backup = new BackupDescription(
+                name,
+                content.Index,
+                content.TimeMs,
+                TimelineId: null,
+                foreignKeys,
+                databases.Library.Version
+            )
+            {
+                Origin = authority.OriginOf(name),
+            }.On(applied.Timeline);
             new MoveFile(backup, arrival, digests).Write(path + ".copy", path, databases.Extensions);
             return null;
         }
@@ -167,7 +177,7 @@ internal sealed class DatabaseMoves(
             return ([], refusal);
         }
 
-        var result = await loader.LoadArrivalAsync(path, name, file.Backup.ForeignKeys, file.Arrival, caller, cancellationToken);
+        var result = await loader.LoadArrivalAsync(path, file.Backup, file.Arrival, caller, cancellationToken);
         return result is WriteResult.Done { Index: var index }
             ? (
                 [.. file.Arrival.Tokens.Select(token => StoredToken.IdOf(token.Creation.Hash.Span))],

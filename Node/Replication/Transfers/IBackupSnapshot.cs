@@ -14,6 +14,12 @@ internal sealed record DatabaseVersion(BackupDescription Backup, long Creation, 
 
     /// <summary>Why this node's file must not be backed up, as a sentence; null if it may.</summary>
     public string? Problem { get; init; }
+
+    /// <summary>
+    /// Whether the cluster does not have its data at all (<see cref="Commands.Lineage.LacksMain"/>). Then neither an earlier backup of this
+    /// timeline nor its archive has it, and a restore must not take the empty file for the database.
+    /// </summary>
+    public bool IsLost { get; init; }
 }
 
 /// <summary>Databases as of one log entry, whose backups are written one at a time. Not thread safe.</summary>

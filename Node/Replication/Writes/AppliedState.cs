@@ -19,6 +19,9 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// <summary>The moves to and from other clusters, by the names of their databases.</summary>
     public ImmutableDictionary<string, DatabaseMove> Moves { get; init; } = [];
 
+    /// <summary>The timeline, and the origins of databases.</summary>
+    public Lineage Lineage { get; init; } = Lineage.None;
+
     /// <summary>
     /// The <see cref="ProtocolVersion"/> that the cluster uses. It decides about new entries, operations and behavior between nodes. An
     /// entry that is already in the log has <see cref="WriteBatch.Protocol"/> instead.
@@ -32,7 +35,14 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
 
     /// <summary>The rules after a committed batch of the cluster's lane.</summary>
     public WriteRules After(WriteBatch batch) =>
-        batch.Writes.Aggregate(this, (rules, write) => rules.AfterMove(write.Command.Operation).After(write.Command.Operation, batch));
+        batch
+            .Writes.Select(write => write.Command.Operation)
+            .Aggregate(this, (rules, operation) =>
+                rules.AfterMove(operation).After(operation, batch) with
+                {
+                    Lineage = rules.Lineage.After(operation),
+                }
+            );
 
     private WriteRules AfterMove(Operation? operation) =>
         operation?.Subject is not { } name
@@ -69,6 +79,7 @@ internal sealed class AppliedState(DatabaseSet databases)
     private readonly SortedList<long, WriteBatch> _ahead = [];
     private volatile WriteRules _rules = new(default, default, default, null);
     private Guid _clusterId;
+    private Guid? _storedClusterId;
     private long _writeCount;
     private long _batchCount;
 
@@ -83,6 +94,21 @@ internal sealed class AppliedState(DatabaseSet databases)
             lock (_lock)
             {
                 return _clusterId;
+            }
+        }
+    }
+
+    /// <summary>
+    /// The cluster's timeline; null until it is known. After a recovery, the log has the new cluster's id at once, but the cluster's file
+    /// still has the old timeline, under which nothing may be stored.
+    /// </summary>
+    public Timeline? Timeline
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _storedClusterId == _clusterId ? _rules.Lineage.Timeline : null;
             }
         }
     }
@@ -137,6 +163,7 @@ internal sealed class AppliedState(DatabaseSet databases)
         var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed)
         {
             Moves = cluster.Moves.Committed,
+            Lineage = cluster.Lineage.Committed with { Timeline = cluster.Timeline },
 
             // The file of a new cluster has no version until it gets its id.
             Protocol = Math.Max(cluster.Protocol, ProtocolVersion.Oldest),
@@ -148,6 +175,7 @@ internal sealed class AppliedState(DatabaseSet databases)
                 _ahead.RemoveAt(0);
             }
 
+            _storedClusterId = cluster.Id;
             _rules = _ahead.Values.Aggregate(stored, (rules, batch) => rules.After(batch));
         }
 

@@ -30,6 +30,9 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
     /// <summary>The database that has a name now; null as for <see cref="CreationOf"/>.</summary>
     public DatabaseId? IdOf(string database) => CreationOf(database) is { } creation ? new(database, creation) : null;
 
+    /// <summary>The lasting identity of the database that has a name now; null as for <see cref="CreationOf"/>.</summary>
+    public DatabaseOrigin? OriginOf(string database) => IdOf(database) is { } id ? applied.Rules.Lineage.OriginOf(id) : null;
+
     /// <summary>Why a write or an operation is no longer accepted, or null. An operation is compared with moves when it runs.</summary>
     public Failure? Check(WriteCommand write) =>
         write.Operation switch

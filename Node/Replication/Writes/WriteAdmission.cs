@@ -63,6 +63,11 @@ internal sealed class WriteAdmission(
             { Client: not null, Operation: null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation }
                 when rules.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
 
+            { Client: not null, Operation: null } when rules.Lineage.LacksMain && command.Database == DatabaseName.Main.Value => new(
+                FailureCode.Conflict,
+                $"{Lineage.LackOfMain} Nothing was changed."
+            ),
+
             // A late step of the first restore would overwrite the writes of clients.
             _ when command.Database == DatabaseName.RestoreMarker && rules.Phase != ClusterPhase.Restoring => new(
                 FailureCode.Conflict,

@@ -1,4 +1,5 @@
 using DistDb.Node.Archive;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Encryption;
 using DistDb.Node.Raft;
@@ -10,14 +11,14 @@ namespace DistDb.Tests.Unit.Archive;
 /// <summary>Writing completed log segments to a folder.</summary>
 public sealed class LogArchiverTests : IDisposable
 {
-    private static readonly Guid _cluster = new("11111111-2222-3333-4444-555555555555");
+    private static readonly Timeline _timeline = new(new("11111111-2222-3333-4444-555555555555"));
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);
 
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-archive-");
     private readonly FakeTimeProvider _time = new();
     private readonly ListLog _log = new();
     private readonly List<string> _told = [];
-    private Guid _known = _cluster;
+    private Timeline? _known = _timeline;
     private long _upgradedAt = long.MaxValue;
     private LogArchiver _archiver;
     private BackupKeys? _keys;
@@ -83,7 +84,7 @@ public sealed class LogArchiverTests : IDisposable
         _archiver.Sweep(isLast: true);
         Pieces.Should().Equal("1-3", "4-6");
         ArchivedLog
-            .Open([Folder], _cluster, new(Folder))
+            .Open([Folder], [.. _timeline.Log], new(Folder))
             .Read(new(1))
             .Select(e => e.Sqlite)
             .Should()
@@ -108,14 +109,14 @@ public sealed class LogArchiverTests : IDisposable
     }
 
     [Fact]
-    public void Archiving_waits_for_the_cluster_id_and_starts_at_the_first_log_entry()
+    public void Archiving_waits_for_the_timeline_and_starts_at_the_first_log_entry()
     {
         Add(9);
         _log.CutTo(new(4));
-        _known = Guid.Empty;
+        _known = null;
         _archiver.Sweep(isLast: true);
         _archiver.ArchivedIndex.Should().Be(LogIndex.Zero);
-        _known = _cluster;
+        _known = _timeline;
         _archiver.Sweep();
         _archiver.ArchivedIndex.Value.Should().Be(4);
         _archiver.Sweep(isLast: true);
@@ -200,7 +201,7 @@ public sealed class LogArchiverTests : IDisposable
         content[at] ^= 1;
         File.WriteAllBytes(path, content);
         FluentActions
-            .Invoking(() => ArchivedLog.Open([Folder], _cluster, new(Folder)).Read(new(1)).ToList())
+            .Invoking(() => ArchivedLog.Open([Folder], [.. _timeline.Log], new(Folder)).Read(new(1)).ToList())
             .Should()
             .Throw<PointInTimeException>()
             .WithMessage($"The archive file {path} is damaged: entry 2 is corrupted.*");
@@ -222,7 +223,7 @@ public sealed class LogArchiverTests : IDisposable
         EncryptedFile.HasSignature(Directory.GetFiles(Folder).Single()).Should().BeTrue();
         Directory.GetFiles(DraftFolder).Should().BeEmpty();
         using var downloads = new ArchiveDownloads(Path.Combine(_place.FullName, "downloads"), _keys);
-        ArchivedLog.Open([Folder], _cluster, downloads).Read(new(1)).Should().HaveCount(3);
+        ArchivedLog.Open([Folder], [.. _timeline.Log], downloads).Read(new(1)).Should().HaveCount(3);
     }
 
     [Fact]
@@ -235,7 +236,7 @@ public sealed class LogArchiverTests : IDisposable
         using var downloads = new ArchiveDownloads(Path.Combine(_place.FullName, "downloads"), BackupKeys.Read(path));
 
         FluentActions
-            .Invoking(() => ArchivedLog.Open([Folder], _cluster, downloads).Read(new(1)).ToList())
+            .Invoking(() => ArchivedLog.Open([Folder], [.. _timeline.Log], downloads).Read(new(1)).ToList())
             .Should()
             .Throw<PointInTimeException>()
             .WithMessage("*is not encrypted*--allow-unencrypted*");
@@ -283,7 +284,7 @@ public sealed class LogArchiverTests : IDisposable
     private void ShouldHaveAllFrom(long first)
     {
         var wanted = _log.Read(new(first), _log.LastIndex, int.MaxValue);
-        var found = ArchivedLog.Open([Folder], _cluster, new(Folder)).Read(new(first)).ToList();
+        var found = ArchivedLog.Open([Folder], [.. _timeline.Log], new(Folder)).Read(new(first)).ToList();
         found.Select(f => Describe(f.Entry)).Should().Equal(wanted.Select(Describe));
         found.Should().OnlyContain(f => f.Overruled == (f.Entry.Index.Value % 4 == 0 ? (ulong)f.Entry.Index.Value : null));
     }

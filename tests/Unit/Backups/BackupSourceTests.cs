@@ -1,5 +1,6 @@
 using DistDb.Node.Archive;
 using DistDb.Node.Backups;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 
 namespace DistDb.Tests.Unit.Backups;
@@ -23,17 +24,24 @@ public sealed class BackupSourceTests : IDisposable
             File.WriteAllText(Path.Combine(_backups.FullName, $"distdb-20260131T{hour}0000Z-{hour}.tar"), "");
         }
 
-        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), default)).Location.Should().EndWith($"-{index}.tar");
+        (await FindAsync(PointInTimeTarget.Parse(at))).Location.Should().EndWith($"-{index}.tar");
     }
 
+    /// <summary>
+    /// The cluster has the timeline bbbbbbbb. It has left aaaaaaaa after entry 50 at 10:30, and cccccccc is another cluster.
+    /// </summary>
     [Theory]
-    [InlineData("last", "100000Z-aaaaaaaa-50", "110000Z-aaaaaaaa-2")]
-    [InlineData("last", "110000Z-aaaaaaaa-50", "100000Z-aaaaaaaa-50")]
-    [InlineData("last", "110000Z-bbbbbbbb-2", "100000Z-aaaaaaaa-50")]
-    [InlineData("last", "110000Z-bbbbbbbb-2", "100000Z-50")]
-    [InlineData("2026-01-31T10:30:00Z", "100000Z-aaaaaaaa-50", null, "110000Z-bbbbbbbb-2")]
-    [InlineData("60", "110000Z-bbbbbbbb-2", null, "100000Z-aaaaaaaa-50")]
-    public async Task Entries_rank_the_backups_of_a_cluster_and_times_rank_clusters(
+    [InlineData(false, "last", "100000Z-bbbbbbbb-50", "110000Z-bbbbbbbb-2")]
+    [InlineData(false, "last", "110000Z-bbbbbbbb-50", "100000Z-bbbbbbbb-50")]
+    [InlineData(false, "last", "090000Z-bbbbbbbb-2", "100000Z-aaaaaaaa-50", "120000Z-aaaaaaaa-51")]
+    [InlineData(false, "last", "110000Z-bbbbbbbb-2", "100000Z-50", "120000Z-cccccccc-90")]
+    [InlineData(false, "2026-01-31T10:20:00Z", "100000Z-aaaaaaaa-50", null, "110000Z-bbbbbbbb-2")]
+    [InlineData(false, "2026-01-31T10:40:00Z", "110000Z-bbbbbbbb-2", null, "100000Z-aaaaaaaa-50")]
+    [InlineData(true, "2026-01-31T10:40:00Z", "100000Z-aaaaaaaa-50", null, "110000Z-bbbbbbbb-70")]
+    [InlineData(false, "60", "110000Z-bbbbbbbb-70", null, "100000Z-aaaaaaaa-50")]
+    [InlineData(true, "60", "100000Z-aaaaaaaa-50", null, "110000Z-bbbbbbbb-70")]
+    public async Task Only_backups_of_the_timeline_and_of_its_ancestors_are_selected(
+        bool sharesLog,
         string at,
         string best,
         string? older,
@@ -45,7 +53,10 @@ public sealed class BackupSourceTests : IDisposable
             File.WriteAllText(PathOf(name), "");
         }
 
-        (await BackupSource.FindAsync(_backups.FullName, PointInTimeTarget.Parse(at), default))
+        var branchedAt = PointInTimeTarget.Parse("2026-01-31T10:30:00Z").TimeMs!.Value;
+        var timeline = new Timeline(new(new string('a', 32))).BranchAt(new(new string('b', 32)), 50, branchedAt, sharesLog);
+
+        (await FindAsync(PointInTimeTarget.Parse(at) with { Timeline = timeline }))
             .Should()
             .Be(new BackupSource(PathOf(best), older is null ? null : PathOf(older)));
     }
@@ -76,6 +87,9 @@ public sealed class BackupSourceTests : IDisposable
             }
         }
     }
+
+    private async Task<BackupSource> FindAsync(PointInTimeTarget target) =>
+        BackupSource.Find(_backups.FullName, await BackupSource.ListBackupsAsync(_backups.FullName, default), target);
 
     private string PathOf(string name) => Path.Combine(_backups.FullName, $"distdb-20260131T{name}.tar");
 

@@ -26,6 +26,7 @@ public sealed class CodecTests
                         .WithStrictOrdering()
                         .ComparingByMembers<LogCommand>()
                         .ComparingByValue<SqlValue>()
+                        .ComparingByValue<Timeline>()
                         .Using<ReadOnlyMemory<byte>>(hash => hash.Subject.ToArray().Should().Equal(hash.Expectation.ToArray()))
                         .WhenTypeIs<ReadOnlyMemory<byte>>()
                 );

@@ -55,6 +55,8 @@ const problemTitles: Record<string, string> = {
   certificates: 'A certificate expires',
   settings: 'Settings differ',
   backups: 'Backups are failing',
+  'backup files': 'Backup files are damaged',
+  'backup target': 'Another cluster uses the backup target',
   archive: 'The log archive is behind',
   outbox: 'Offline writes are not committed',
 }

@@ -38,7 +38,7 @@ internal sealed class TenantOperator(ProcessCluster cluster, Tenant hostile, Act
             async () => await BackupSource.ListBackupsAsync(backups, default) is [.., var last] && last.Index >= index,
             _taskMax
         );
-        var newest = await BackupSource.FindAsync(backups, default, default);
+        var newest = BackupSource.Find(backups, await BackupSource.ListBackupsAsync(backups, default), default);
         var list = BackupList.Read(newest.Location)!;
         if (list.Databases.Any(database => database is { Gap: not null, Name: not TenantFuzzRun.Divergent }))
         {

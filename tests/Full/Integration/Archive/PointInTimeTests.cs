@@ -165,7 +165,7 @@ public sealed class PointInTimeTests : IDisposable
         Rows(Rebuild(backup, PointInTimeTarget.At(4)).Path).Should().Be(2);
         var (path, result) = Rebuild(backup, PointInTimeTarget.At(3));
         Rows(path).Should().Be(1);
-        result.Should().Be(new PointInTimeResult("main", 3, last - 4000, 2, 1, true, false) { ClusterId = _cluster });
+        result.Should().Be(new PointInTimeResult("main", 3, last - 4000, 2, 1, true, false) { TimelineId = _cluster });
         Rows(Rebuild(backup, PointInTimeTarget.At(2)).Path).Should().Be(0, "that is the backup itself");
         Rows(Rebuild(path, PointInTimeTarget.At(4)).Path).Should().Be(2, "what was rebuilt is a backup, too");
         if (!OperatingSystem.IsWindows())
@@ -596,7 +596,7 @@ public sealed class PointInTimeTests : IDisposable
         _archiver.Sweep(isLast: true);
         var text = Path.Combine(Place("made"), "text");
         File.WriteAllText(text, new string('x', 5000));
-        Refusal(text, PointInTimeTarget.Last).Should().Contain("does not contain the cluster id and log index");
+        Refusal(text, PointInTimeTarget.Last).Should().Contain("does not contain the timeline and log index");
         Refusal(Path.Combine(Place("made"), "nothing"), PointInTimeTarget.Last)
             .Should()
             .StartWith("The file ")
@@ -612,8 +612,8 @@ public sealed class PointInTimeTests : IDisposable
             .WithMessage("*already exists*");
         Refusal(BackUp("main", Guid.NewGuid()), PointInTimeTarget.Last)
             .Should()
-            .StartWith("The backup belongs to the cluster")
-            .And.Contain(_cluster.ToString())
+            .StartWith("The backup belongs to the timeline")
+            .And.Contain(Timeline.ShortIdOf(_cluster))
             .And.Contain("--archive-every");
         FluentActions
             .Invoking(() =>
@@ -653,7 +653,7 @@ public sealed class PointInTimeTests : IDisposable
             new(node),
             log,
             () => log.LastIndex,
-            () => _cluster,
+            () => new(_cluster),
             i => _overruled.TryGetValue(i.Value, out var o) ? o : null,
             i => _set.FingerprintAt(i.Value),
             extensions,
@@ -738,7 +738,12 @@ public sealed class PointInTimeTests : IDisposable
         using (var pin = _set.PinNow([name], _log.LastIndex.Value))
         {
             pin.Open(name).CopyTo(path + ".copy");
-            BackupFile.Write(path + ".copy", path, new(name, pin.Index, pin.TimeMs, cluster ?? _cluster, _set.HasForeignKeys(name)));
+            var backup = new BackupDescription(name, pin.Index, pin.TimeMs, cluster ?? _cluster, _set.HasForeignKeys(name))
+            {
+                LastWrite = LastWrite.In(_log, new(pin.Index)),
+                Origin = DatabaseOrigin.Of(new(_cluster), _set.CreationOf(name)!.Value),
+            };
+            BackupFile.Write(path + ".copy", path, backup);
         }
 
         return path;

@@ -1,5 +1,6 @@
 using DistDb.Node.Backups;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Transfers;
 using DistDb.Tests.Support;
 using Microsoft.Extensions.Logging.Testing;
@@ -15,7 +16,9 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-backup-schedule-");
     private readonly TimerCountingTime _time = new(new(2026, 11, 28, 15, 59, 14, TimeSpan.Zero));
     private readonly FakeLogger<BackupSchedule> _notes = new();
-    private readonly Guid _cluster = new("aaaaaaaa-0000-0000-0000-000000000000");
+    private readonly Timeline _timeline = new(new("aaaaaaaa-0000-0000-0000-000000000000"));
+    private readonly Timeline _other = new(new("bbbbbbbb-0000-0000-0000-000000000000"));
+    private readonly FakeTimelineGuard _guard;
     private readonly List<long> _pruned = [];
     private readonly List<BackupSchedule> _started = [];
     private bool _isReady = true;
@@ -26,7 +29,12 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private Failure? _failure;
     private Exception? _exception;
     private long _index = 7;
-    private bool _knowsCluster = true;
+
+    // The first entry whose write differs from those in the earlier backups, because the node runs on an old copy of its directory.
+    private long _changedFrom = long.MaxValue;
+
+    public BackupScheduleTests() =>
+        _guard = new(_timeline, (index, lastWrite) => index <= _index && (lastWrite is null || lastWrite == LastWriteAt(index)));
 
     private string Folder => Path.Combine(_place.FullName, "backups", "here");
 
@@ -268,30 +276,32 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     [InlineData("bbbbbbbb", 1)]
     public async Task Only_a_backup_of_this_cluster_delays_the_next_one(string recent, int madeCount)
     {
-        _knowsCluster = false;
+        _guard.Current = null;
         Directory.CreateDirectory(Folder);
         File.WriteAllText(Path.Combine(Folder, $"distdb-20261128T155900Z-{recent}-5.tar"), "");
         using var schedule = await StartAsync();
         await UntilWaitingAsync(0);
 
-        _knowsCluster = true;
+        _guard.Current = _timeline;
         _time.Advance(_minute);
         await Wait.UntilAsync("the next backup is planned", () => schedule.NextAt > _time.GetUtcNow());
 
         Names.Should().HaveCount(1 + madeCount);
     }
 
-    [Fact]
-    public async Task Backup_with_an_earlier_entry_does_not_replace_the_best_one()
+    [Theory]
+    [InlineData(8)]
+    [InlineData(50)]
+    public async Task Cluster_on_an_old_copy_of_its_directory_begins_a_new_timeline_and_keeps_the_other_backups(long reached)
     {
-        Directory.CreateDirectory(Folder);
-        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-aaaaaaaa-50.tar"), "");
+        string[] earlier = [await BackUpOnceAsync(9), await BackUpOnceAsync(9), await BackUpOnceAsync(9)];
+        (_changedFrom, _index) = (8, reached);
+
         using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
+        await Wait.UntilAsync("the new timeline has a backup", () => schedule.NextAt == _time.GetUtcNow() + _hour);
 
-        await UntilWaitingAsync(1);
-
-        LastNote().Should().StartWith("Warning").And.Contain("aaaaaaaa-50.tar has later entries than this cluster");
-        Names.Should().Equal("distdb-20200101T000000Z-aaaaaaaa-50.tar");
+        _guard.Current!.Branch.Should().Match<Branch>(branch => branch.Parent == _timeline && branch.LastIndex == 7 && branch.SharesLog);
+        Names.Should().Equal([.. earlier.Select(Path.GetFileName), $"distdb-20261128T185914Z-{_guard.Current}-{reached}.list"]);
     }
 
     [Theory]
@@ -310,17 +320,58 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         Names.Should().Equal("distdb-20261128T165914Z-aaaaaaaa-7.list");
     }
 
-    [Fact]
-    public async Task Best_backup_of_another_cluster_is_kept()
+    [Theory]
+    [InlineData("unrelated", 3)]
+    [InlineData("ancestor since an hour", 3)]
+    [InlineData("ancestor that still runs", 3)]
+    [InlineData("ancestor that has stopped", 1)]
+    public async Task Backups_of_another_timeline_expire_only_if_it_is_an_ancestor_that_has_stopped(string other, int keptCount)
     {
         Directory.CreateDirectory(Folder);
-        File.WriteAllText(Path.Combine(Folder, "distdb-20200101T000000Z-bbbbbbbb-5.tar"), "");
-        File.WriteAllText(Path.Combine(Folder, "distdb-20210101T000000Z-bbbbbbbb-2.tar"), "");
+        string[] theirs = ["20200101T000000Z-bbbbbbbb-1", "20200102T000000Z-bbbbbbbb-2", "20260101T000000Z-bbbbbbbb-3"];
+        theirs.ToList().ForEach(name => File.WriteAllText(Path.Combine(Folder, $"distdb-{name}.tar"), ""));
+        var branchedAt = _time.GetUtcNow() - (other.EndsWith("hour") ? _hour : TimeSpan.FromDays(other.EndsWith("runs") ? 400 : 2));
+        _guard.Current = other == "unrelated" ? _timeline : _other.BranchAt(_timeline.Id, 2, branchedAt.ToUnixTimeMilliseconds(), false);
         using var schedule = await StartAsync(keptCount: 1, keptAge: _hour);
 
         await UntilWaitingAsync(1);
 
-        Names.Should().Equal("distdb-20200101T000000Z-bbbbbbbb-5.tar", "distdb-20261128T155914Z-aaaaaaaa-7.list");
+        Names.Should().Equal([.. theirs[^keptCount..].Select(name => $"distdb-{name}.tar"), "distdb-20261128T155914Z-aaaaaaaa-7.list"]);
+    }
+
+    [Fact]
+    public async Task Second_writer_is_reported_within_a_minute_and_answered_with_one_backup()
+    {
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(1);
+        foreach (var name in new[] { "distdb-20261128T155930Z-bbbbbbbb-9.tar", "distdb-20261128T160030Z-bbbbbbbb-9.tar" })
+        {
+            File.WriteAllText(Path.Combine(Folder, name), "");
+            _time.Advance(_minute);
+            await UntilWaitingAsync(3);
+        }
+
+        schedule.OtherWriters.Should().Equal("bbbbbbbb");
+        _notes.Collector.GetSnapshot()[1].Message.Should().Contain("timeline bbbbbbbb, also stores backups");
+        Names.Should().HaveCount(4).And.Contain("distdb-20261128T160014Z-aaaaaaaa-7.list");
+    }
+
+    [Fact]
+    public async Task Object_that_a_restore_could_not_use_is_stored_again_at_once_and_reported_for_a_day()
+    {
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(1);
+        var bad = BackupList.Read(Path.Combine(Folder, Names[0]))!.Databases[0].Object!.Name;
+        File.WriteAllText(Path.Combine(Folder, bad), "CONTENT of a at 7");
+
+        schedule.Suspect([bad]);
+        _time.Advance(TimeSpan.FromSeconds(2));
+        await UntilWaitingAsync(3);
+
+        Read(BackupList.Read(Path.Combine(Folder, Names[1]))!.Databases[0].Object!).Should().Be("content of a at 7");
+        schedule.RecentlyDamaged.Should().Equal("a");
+        _time.Advance(24 * _hour);
+        schedule.RecentlyDamaged.Should().BeEmpty();
     }
 
     [Fact]
@@ -424,6 +475,8 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
     private static bool IsBackup(string name) => Path.GetExtension(name) is ".list" or ".tar";
 
+    private long LastWriteAt(long index) => index < _changedFrom ? index : -index;
+
     private string Read(BackupObject stored) => File.ReadAllText(Path.Combine(Folder, stored.Name));
 
     /// <summary>Puts a backup of the current entry into the folder, with the name that a download from <c>GET /backup</c> has.</summary>
@@ -441,7 +494,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
             options,
             target,
             new(target, keys: null, node: 0, _ => _copyIndex, WorkFolder),
-            () => _knowsCluster ? _cluster : Guid.Empty,
+            _guard,
             () => _isReady,
             PinAsync,
             WorkFolder,
@@ -450,7 +503,7 @@ public sealed class BackupScheduleTests : IAsyncDisposable
         )
         {
             AwaitsRestore = () => _awaitsRestore,
-            PruneArchive = (index, _) =>
+            PruneArchive = (_, index, _) =>
             {
                 _pruned.Add(index);
                 return Task.CompletedTask;
@@ -474,8 +527,9 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     private Task<(IBackupSnapshot?, Failure?)> PinAsync(CancellationToken cancellationToken)
     {
         string[] names = ["a", "main"];
+        var point = new BackupDescription("", _index, 0, null, true) { LastWrite = LastWriteAt(_index) }.On(_guard.Current);
         var snapshot = new FakeSnapshot([
-            .. names.Select(name => new DatabaseVersion(new(name, _index, 0, _cluster, true), 0, _index, _copyIndex)),
+            .. names.Select(name => new DatabaseVersion(point with { Database = name }, 0, _index, _copyIndex)),
         ])
         {
             UploadIndex = _uploadIndex,

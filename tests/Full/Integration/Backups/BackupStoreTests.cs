@@ -21,6 +21,8 @@ public sealed class BackupStoreTests : IDisposable
     private string _sqlite = "3.1";
     private BackupKeys? _keys;
     private string? _failing;
+    private int _node;
+    private TimeSpan _period = TimeSpan.FromDays(36500);
 
     // Runs before each change of the target.
     private Func<Task> _beforeChange = () => Task.CompletedTask;
@@ -28,7 +30,10 @@ public sealed class BackupStoreTests : IDisposable
     private BackupFolder Target => new(Path.Combine(_place.FullName, "backups"), _keys);
 
     private BackupStore Store =>
-        new(new WatchedTarget(Target, () => _beforeChange()), _keys, node: 0, name => _databases[name].Copy, _place.FullName);
+        new(new WatchedTarget(Target, () => _beforeChange()), _keys, _node, name => _databases[name].Copy, _place.FullName)
+        {
+            IsMember = node => node == _node,
+        };
 
     public void Dispose() => _place.Delete(recursive: true);
 
@@ -41,11 +46,13 @@ public sealed class BackupStoreTests : IDisposable
     [InlineData("week", "idle shop")]
     [InlineData("sqlite", "idle shop")]
     [InlineData("key", "idle shop")]
+    [InlineData("removed node", "idle shop")]
     public async Task Object_is_written_again_only_for_a_reason(string reason, string written)
     {
         var first = await BackUpAsync();
         _databases["shop"] = (reason == "creation" ? _index + 1 : 3, reason == "write" ? 9 : 4, reason == "repair" ? 9 : 0);
         (_now, _sqlite) = (_now.AddDays(reason == "week" ? 7 : 0), reason == "sqlite" ? "3.2" : _sqlite);
+        _node = reason == "removed node" ? 1 : 0;
         await Target.DeleteAsync(reason == "loss" ? [first.Databases[1].Object!.Name] : [], default);
         await File.WriteAllTextAsync(Path.Combine(_place.FullName, "key"), new string('1', 64));
         _keys = reason == "key" ? BackupKeys.Read(Path.Combine(_place.FullName, "key"), allowsUnencrypted: true) : null;
@@ -53,7 +60,7 @@ public sealed class BackupStoreTests : IDisposable
         var second = await BackUpAsync();
 
         string.Join(' ', _written.Order()).Should().Be(written);
-        (await Target.ListObjectsAsync(default)).Should().BeEquivalentTo(second.Objects).And.NotContainMatch("*shop*");
+        (await Target.ListObjectsAsync(default)).Keys.Should().BeEquivalentTo(second.Objects).And.NotContainMatch("*shop*");
         await RequireCompleteAsync();
     }
 
@@ -72,6 +79,39 @@ public sealed class BackupStoreTests : IDisposable
         third.Databases[1].Object.Should().Be(isNew ? null : first.Databases[1].Object);
         third.OldestIndex.Should().Be(first.Point.Index);
         await RequireCompleteAsync();
+    }
+
+    [Theory]
+    [InlineData("idle", "flipped", 24)]
+    [InlineData("idle", "truncated", 1)]
+    [InlineData("tokens.json", "flipped", 24)]
+    public async Task Damaged_object_is_found_within_the_period_and_stored_again(string owner, string fault, int backupsMax)
+    {
+        _period = TimeSpan.FromSeconds(24);
+        var list = await BackUpAsync();
+        var bad = list.Contents.Single(content => content.Owner == owner).Object.Name;
+        var content = await File.ReadAllBytesAsync(Path.Combine(Target.Name, bad));
+        content[0] ^= 1;
+        await File.WriteAllBytesAsync(Path.Combine(Target.Name, bad), fault == "flipped" ? content : content[1..]);
+
+        for (var count = 0; list.Objects.Contains(bad); count++)
+        {
+            count.Should().BeLessThan(backupsMax);
+            list = await BackUpAsync();
+        }
+
+        list.Damaged.Should().ContainSingle().Which.Should().Match<DamagedObject>(one => one.Object == bad && one.Owner == owner);
+        await RequireCompleteAsync();
+    }
+
+    [Fact]
+    public async Task Database_that_fails_does_not_inherit_a_damaged_object()
+    {
+        var first = await BackUpAsync();
+        await File.AppendAllTextAsync(Path.Combine(Target.Name, first.Databases[1].Object!.Name), "damage");
+        _failing = "shop";
+
+        (await BackUpAsync()).Databases[1].Should().Match<ListedDatabase>(shop => shop.Object == null && shop.Gap != null);
     }
 
     [Fact]
@@ -97,7 +137,7 @@ public sealed class BackupStoreTests : IDisposable
         {
             _beforeChange = () => Task.CompletedTask;
             var whole = await BackUpAsync();
-            (await Target.ListObjectsAsync(default)).Should().BeEquivalentTo(whole.Objects, "the next backup removes what was left");
+            (await Target.ListObjectsAsync(default)).Keys.Should().BeEquivalentTo(whole.Objects, "the next backup removes what was left");
             (count, _databases["shop"]) = (0, (3, ++_index, 0));
             _beforeChange = async () =>
             {
@@ -123,7 +163,7 @@ public sealed class BackupStoreTests : IDisposable
         await File.WriteAllTextAsync(path, text.Replace("shop", "shoq"));
 
         await Store
-            .Awaiting(store => store.PruneAsync(BackupName.Of(first.Point).Cluster, default))
+            .Awaiting(store => store.PruneAsync(BackupName.Of(first.Point).Timeline, default))
             .Should()
             .ThrowAsync<InvalidDataException>()
             .WithMessage("*damaged*");
@@ -148,9 +188,17 @@ public sealed class BackupStoreTests : IDisposable
         var name = BackupName.Of(snapshot.Databases[0].Backup) with { MadeAt = _now, IsList = true };
         var earlier = await Target.ListAsync(default);
         var previous = earlier is [.., var last] ? await Store.ReadAsync(last, isTrusted: true, default) : null;
-        var (list, _) = await Store.WriteListAsync(snapshot, name, previous, _place.CreateSubdirectory($"{_index}").FullName, default);
+        var damaged = previous is null ? [] : await Store.FindDamageAsync(previous, earlier[^1].MadeAt, _now, _period, [], default);
+        var (list, _) = await Store.WriteListAsync(
+            snapshot,
+            name,
+            previous,
+            (_now, damaged),
+            _place.CreateSubdirectory($"{_index}").FullName,
+            default
+        );
         await new WatchedTarget(Target, () => _beforeChange()).DeleteAsync(earlier.Select(old => $"{old}"), default);
-        await Store.PruneAsync(name.Cluster, default);
+        await Store.PruneAsync(name.Timeline, default);
         return list;
     }
 
@@ -161,7 +209,7 @@ public sealed class BackupStoreTests : IDisposable
         foreach (var name in names)
         {
             var list = await Store.ReadAsync(name, isTrusted: true, default);
-            (await Target.ListObjectsAsync(default)).Should().Contain(list.Objects);
+            (await Target.ListObjectsAsync(default)).Keys.Should().Contain(list.Objects);
             foreach (var database in list.Databases.Where(database => database.Object is not null))
             {
                 var path = Path.Combine(_place.FullName, $"{Guid.NewGuid()}");
@@ -181,7 +229,8 @@ public sealed class BackupStoreTests : IDisposable
 
         public Task<IAsyncDisposable?> TryEnterAsync(CancellationToken cancellationToken) => inner.TryEnterAsync(cancellationToken);
 
-        public Task<IEnumerable<string>> ListObjectsAsync(CancellationToken cancellationToken) => inner.ListObjectsAsync(cancellationToken);
+        public Task<Dictionary<string, long?>> ListObjectsAsync(CancellationToken cancellationToken) =>
+            inner.ListObjectsAsync(cancellationToken);
 
         public Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken) =>
             inner.FetchAsync(name, download, cancellationToken);

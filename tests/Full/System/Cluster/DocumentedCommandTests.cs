@@ -40,6 +40,7 @@ public sealed class DocumentedCommandTests : IDisposable
         "distdb changes ",
         "distdb move ",
         "distdb restore shop --at ",
+        "distdb backup --check ",
     ];
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-documents-");

@@ -80,7 +80,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
         await cluster.WaitUntilAsync("there is a backup", () => HasBackup);
-        (await cluster.Master.ExecAsync("CREATE TABLE t(a)")).IsOk.Should().BeTrue();
+        await cluster.WaitUntilArchivedAsync((await cluster.Master.ExecAsync("CREATE TABLE t(a)")).Index);
         _server.Fault = _ => ObjectStoreFault.Unavailable;
         var insert = await cluster.Master.ExecAsync("INSERT INTO t VALUES (7)");
         insert.IsOk.Should().BeTrue("an outage of the store does not affect writes");

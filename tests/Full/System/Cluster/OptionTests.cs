@@ -161,6 +161,13 @@ public sealed class OptionTests : IDisposable
                 )
             ).ExitCode == ExitCode.Success
         );
+        var timeline = (await cluster.Master.StatusAsync())!.Value.GetProperty("timeline").GetProperty("id").GetString()![..8];
+        await ShouldPrintAsync($"restore copy --from {{folder}}/main.db --replace --timeline {timeline}", "copy");
+        await ShouldPrintAsync(
+            $"backup --check --from {{folder}}/main.db --archive {{folder}}/archive-0 --timeline {timeline}"
+                + " --backup-key-file {folder}/backup.key --allow-unencrypted",
+            "Everything is intact"
+        );
         await ShouldPrintAsync("import copy {folder}/main.db --replace --extensions {folder}/extensions", "copy");
         foreach (var shell in (string[])["bash", "zsh", "fish", "powershell"])
         {
@@ -430,6 +437,8 @@ public sealed class OptionTests : IDisposable
             "ignored",
             "--at",
             "7",
+            "--timeline",
+            "5f1c07d2",
         ];
         (await node.StopAsync()).Should().Be(0);
         node.Start(options);
@@ -440,7 +449,7 @@ public sealed class OptionTests : IDisposable
             .Should()
             .Contain("read replica, never votes")
             .And.Contain("pruned with the backups")
-            .And.Contain("ignored to entry 7");
+            .And.Contain("ignored on timeline 5f1c07d2 to entry 7");
 
         (await node.StopAsync()).Should().Be(0);
         node.Start();

@@ -91,9 +91,7 @@ public sealed class RecoveryTests
 
         await cluster.WaitUntilAsync("the new cluster has a backup", () => Names().Length == 2);
         (await RestoreAsync("latest", "null")).Rows.Should().Be("""[["before"],["after"]]""");
-        var (answer, rows) = await RestoreAsync("earlier", $"\"{old}\"");
-        rows.Should().Be("""[["before"]]""");
-        answer.Should().Contain("of another cluster");
+        (await RestoreAsync("earlier", $"\"{old}\"")).Rows.Should().Be("""[["before"],["after"]]""", "the new timeline continues the log");
         var tool = await RunAsync(
             cluster,
             "restore",
@@ -103,9 +101,14 @@ public sealed class RecoveryTests
             archive,
             "--at",
             "last",
-            "--replace"
+            "--replace",
+            "--timeline",
+            BackupName.TryParse(old)!.Timeline!
         );
-        (tool.Code, tool.Error.Contains("of another cluster", StringComparison.Ordinal)).Should().Be((0, true), tool.Error);
+        (tool.Code, tool.Error.Contains("no writes of this cluster's timeline", StringComparison.Ordinal))
+            .Should()
+            .Be((0, true), tool.Error);
+        (await cluster.Master.QueryAsync("SELECT a FROM t")).Rows.Should().Be("""[["before"]]""");
 
         string[] Names() => Directory.Exists(backups) ? [.. Directory.GetFiles(backups, "*.list").Select(f => Path.GetFileName(f))] : [];
 

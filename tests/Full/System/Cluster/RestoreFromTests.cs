@@ -152,7 +152,7 @@ public sealed class RestoreFromTests : IDisposable
         await File.WriteAllBytesAsync(list, content);
         await ShouldFailAsync("has no log of the backup's cluster");
         var entry = Path.GetFileNameWithoutExtension(list).Split('-')[^1];
-        await ShouldFailAsync("the entry in --at is ambiguous", "--at", entry);
+        await ShouldFailAsync("The timeline 00000000 cannot be restored", "--timeline", "00000000");
 
         cluster.Master.Start("--restore-from", list, "--at", entry);
         await cluster.WaitUntilReadyAsync();

@@ -50,7 +50,7 @@ export function BackupList({ node }: { node: Member }) {
                     {formatTime(backup.made_at)}
                     {backup.is_of_other_cluster && (
                       <Badge variant="light" color="gray" size="sm">
-                        other cluster
+                        {backup.is_of_own_history ? 'earlier timeline' : 'other branch'}
                       </Badge>
                     )}
                   </span>

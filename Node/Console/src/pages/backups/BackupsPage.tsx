@@ -52,7 +52,7 @@ export default function BackupsPage() {
       ) : (
         <>
           {problemsOf(cluster)
-            .filter(p => p.name === 'backups' || p.name === 'archive')
+            .filter(p => p.name.startsWith('backup') || p.name === 'archive')
             .map(p => (
               <ProblemAlert key={p.name} problem={p} />
             ))}

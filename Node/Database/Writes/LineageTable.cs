@@ -1,0 +1,81 @@
+using System.Collections.Immutable;
+using DistDb.Node.Commands;
+
+namespace DistDb.Node.Database.Writes;
+
+/// <summary>
+/// Stores the cluster's <see cref="Lineage"/> in the cluster's file (ADR 57). It uses rows of <c>_distdb_settings</c>, because a table of
+/// its own would make the file differ from that of a node with DistDb 0.5 during an upgrade. Each method throws a
+/// <see cref="StorageFailedException"/> if the storage fails.
+/// </summary>
+internal sealed class LineageTable(Connection connection)
+{
+    private const string TimelineRow = "timeline";
+    private const string BranchRow = "timeline_branch";
+    private const string LacksMainRow = "lacks_main";
+
+    /// <summary>The name of a database follows.</summary>
+    private const string OriginRow = "origin ";
+
+    // The lineage after the open entry; null if that entry has not changed it.
+    private Lineage? _changed;
+
+    /// <summary>The lineage as of the last commit. It has no timeline if that is simply the cluster's id, without a parent.</summary>
+    public Lineage Committed { get; private set; } = Lineage.None;
+
+    /// <summary>Reads the lineage when the content is new.</summary>
+    public void Read()
+    {
+        using var read = connection.CreateInternal("SELECT name, value FROM _distdb_settings WHERE typeof(value) = 'text'");
+        Dictionary<string, string> rows = [];
+        while (read.Step())
+        {
+            rows[read.Text(0)] = read.Text(1);
+        }
+
+        try
+        {
+            Committed = new(
+                rows.TryGetValue(TimelineRow, out var id) ? new(Guid.Parse(id), Branch.Parse(rows.GetValueOrDefault(BranchRow))) : null,
+                rows.Where(row => row.Key.StartsWith(OriginRow, StringComparison.Ordinal))
+                    .ToImmutableDictionary(row => row.Key[OriginRow.Length..], row => DatabaseOrigin.Parse(row.Value)!),
+                rows.ContainsKey(LacksMainRow)
+            );
+            _changed = null;
+        }
+        catch (Exception e) when (e is InvalidDataException or FormatException)
+        {
+            throw Files.DatabaseFile.Damaged(connection.Path, "its timeline is invalid");
+        }
+    }
+
+    /// <summary>Ends an entry.</summary>
+    public void EndEntry(bool isCommitted) => (Committed, _changed) = ((isCommitted ? _changed : null) ?? Committed, null);
+
+    /// <summary>Records an operation that has succeeded.</summary>
+    public void Apply(Operation operation)
+    {
+        var before = _changed ?? Committed;
+        var after = _changed = before.After(operation);
+        Update(TimelineRow, lineage => lineage.Timeline?.Id.ToString("n"));
+        Update(BranchRow, lineage => lineage.Timeline?.Branch?.ToString());
+        Update(LacksMainRow, lineage => lineage.LacksMain ? "true" : null);
+        if (operation.Subject is { } name)
+        {
+            Update(OriginRow + name, lineage => lineage.Origins.GetValueOrDefault(name)?.ToString());
+        }
+
+        void Update(string row, Func<Lineage, string?> valueOf)
+        {
+            if (valueOf(after) is var value && value == valueOf(before))
+            {
+                return;
+            }
+
+            using var statement = connection.CreateInternal(
+                value is null ? "DELETE FROM _distdb_settings WHERE name = ?1" : "INSERT OR REPLACE INTO _distdb_settings VALUES (?1, ?2)"
+            );
+            (value is null ? statement : statement.Bind(2, value)).Bind(1, row).Run();
+        }
+    }
+}

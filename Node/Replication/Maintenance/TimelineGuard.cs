@@ -1,0 +1,90 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Commands;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Replication.Writes;
+
+namespace DistDb.Node.Replication.Maintenance;
+
+/// <inheritdoc cref="ITimelineGuard"/>
+internal sealed partial class TimelineGuard(
+    AppliedState applied,
+    ILogStore log,
+    ReplicaPosition position,
+    RaftLoop raft,
+    PendingWrites pending,
+    RequestTimeouts timeouts,
+    NodeRuntime runtime,
+    ILogger logger
+) : ITimelineGuard
+{
+    /// <summary>Its callers ask again regularly, and must not be held up while there is no majority.</summary>
+    private static readonly TimeSpan _majorityWaitMax = TimeSpan.FromSeconds(1);
+
+    public Timeline? Current => applied.Timeline;
+
+    public long BaseIndex => log.BaseIndex.Value;
+
+    /// <inheritdoc cref="Lineage.LacksMain"/>
+    public bool LacksMain => applied.Rules.Lineage.LacksMain;
+
+    /// <inheritdoc cref="LastWrite.In"/>
+    public long? LastWriteAt(long index) => LastWrite.In(log, new(index));
+
+    /// <summary>
+    /// Asks a majority where the log ends now, for at most a second. Null without an answer, or if the timeline is unknown.
+    /// </summary>
+    public async Task<LogEnd?> ConfirmEndAsync(CancellationToken cancellationToken)
+    {
+        using var timeout = runtime.Time.DeadlineAfter(_majorityWaitMax).CancelAfter(cancellationToken);
+        var nowMs = runtime.Time.GetUtcNow().ToUnixTimeMilliseconds();
+        try
+        {
+            var index = await raft.ReadIndexAsync(timeout.Token);
+            return Current is { } timeline ? new(timeline.Id, index.Value, nowMs) : null;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // Without a majority, this node cannot know whether the others write.
+            return null;
+        }
+    }
+
+    public async Task<bool?> ContainsAsync(long index, long? lastWrite, CancellationToken cancellationToken) =>
+        // A node whose disk was replaced is behind its own archive too, but then the rest of the cluster has these entries.
+        index > position.Dispatched.Value
+        && index > (await ConfirmEndAsync(cancellationToken))?.Index
+            ? false
+        : index > position.Dispatched.Value ? null
+        : !LastWrite.Differ(lastWrite, LastWriteAt(index));
+
+    public async Task BranchAsync(Timeline parent, long lastIndex, string evidence, CancellationToken cancellationToken)
+    {
+        var timeline = parent.BranchAt(runtime.NewGuid(), lastIndex, runtime.Time.GetUtcNow().ToUnixTimeMilliseconds(), sharesLog: true);
+        var command = new WriteCommand { Operation = new SetTimelineOperation(timeline, parent.Id), Caller = Caller.Node };
+        var result = await pending
+            .SubmitAsync(command, timeouts.NewDeadline(), abandoned: CancellationToken.None)
+            .WaitAsync(cancellationToken);
+        if (result is not WriteResult.NotDone { Failure: var failure })
+        {
+            LogBranched(evidence, timeline.ShortId, parent.ShortId, lastIndex);
+        }
+        else if (Current?.Id == parent.Id)
+        {
+            throw new IOException(
+                $"{evidence} contains writes that this cluster does not have, so the cluster must begin a new timeline first. "
+                    + failure.Detail
+            );
+        }
+    }
+
+    [LoggerMessage(
+        EventId = 468,
+        Level = LogLevel.Warning,
+        Message = "{File} contains writes that this cluster does not have. Its nodes probably run on old copies of their data directories. "
+            + "The cluster continues on the new timeline {Timeline}, which leaves {Parent} after entry {Index}. The other writes stay in "
+            + "the backups and the archive; to restore them, add --timeline with the old timeline to distdb restore."
+    )]
+    private partial void LogBranched(string file, string timeline, string parent, long index);
+}
