@@ -5,11 +5,13 @@ namespace DistDb.Node.Disk;
 /// <summary>
 /// A file whose growth is taken from its <see cref="DiskAccount"/>. SQLite's files have a virtual file system for that; all other files
 /// that a node writes use this class. Writes that do not fit throw a <see cref="DiskFullException"/>. Not buffered.
+/// A node's temporary files are synced while they grow (see <see cref="TemporaryFile"/>).
 /// </summary>
 internal sealed class CountedFile : FileStream
 {
     private readonly DiskAccount _disk;
     private readonly DiskUse _use;
+    private long _unsyncedBytes;
 
     /// <summary>Opens a file for appending to it.</summary>
     /// <param name="path">The file.</param>
@@ -59,6 +61,11 @@ internal sealed class CountedFile : FileStream
     {
         using var scope = new DiskScope(_use);
         Write(_disk, count, () => base.Write(buffer, offset, count));
+        if (_use == DiskUse.Temporary && _disk != DiskAccount.None && (_unsyncedBytes += count) >= TemporaryFile.UnsyncedBytesMax)
+        {
+            _unsyncedBytes = 0;
+            FileSync.Sync(this);
+        }
     }
 
     public override void WriteByte(byte value) => Write([value], 0, 1);

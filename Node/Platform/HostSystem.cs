@@ -59,10 +59,6 @@ internal abstract class HostSystem
     /// <returns>Whether it succeeded.</returns>
     public abstract bool TrySplitLocalTime(nint time, nint parts);
 
-    /// <summary>Opens an existing file only to sync it, while SQLite locks and writes it.</summary>
-    /// <exception cref="IOException">It cannot be opened.</exception>
-    public virtual SafeFileHandle OpenForSync(string path) => File.OpenHandle(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
-
     /// <summary>
     /// Returns the <c>fcntl</c> for a SQLite library that has no locks yet, so that it keeps them if other code in this process closes the
     /// same files. Only for one library of a process.

@@ -35,12 +35,12 @@ internal class Unix : HostSystem
 
     public override void SyncFolder(string folder)
     {
-        using var handle = OpenForSync(folder);
+        using var handle = OpenFolder(folder);
         SyncFile(handle, folder, onlyData: false);
     }
 
-    /// <summary>.NET does not open folders. It would also lock a file with flock, which conflicts with SQLite's locks on macOS.</summary>
-    public override SafeFileHandle OpenForSync(string path)
+    /// <summary>.NET does not open folders.</summary>
+    private static SafeFileHandle OpenFolder(string path)
     {
         const int ReadOnly = 0;
         var descriptor = LibC.Open(path, ReadOnly);

@@ -182,12 +182,14 @@ internal sealed class PinnedDatabase : IDisposable
     /// <summary>
     /// Copies the content page by page into a new file, so that the copy returns the rows of every query in the same order.
     /// </summary>
+    /// <param name="path">The file to create.</param>
+    /// <param name="syncsEarly">Whether it is synced while it grows (see <see cref="TemporaryFile"/>).</param>
     /// <exception cref="StorageFailedException">Reading or writing failed; the copy cannot be used.</exception>
-    public void CopyTo(string path)
+    public void CopyTo(string path, bool syncsEarly = true)
     {
         using (_connection.Runtime.Enter(_lock))
         {
-            if (_closing.IsCancellationRequested || !DatabaseFile.TryCopy(_connection, path, _closing.Token))
+            if (_closing.IsCancellationRequested || !DatabaseFile.TryCopy(_connection, path, syncsEarly, _closing.Token))
             {
                 throw Closed(Name);
             }

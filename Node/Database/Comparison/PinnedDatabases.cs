@@ -228,7 +228,7 @@ internal sealed class PinnedDatabases(
                 if (_pathOfCopy is { } pathOf && _open.Count >= OpenMax && databases.ByteCount(name) <= SmallBytesMax)
                 {
                     using var database = OpenNow(name);
-                    database.Snapshot.CopyTo(pathOf(name));
+                    database.Snapshot.CopyTo(pathOf(name), syncsEarly: false);
                 }
                 else
                 {

@@ -170,20 +170,21 @@ internal static class DatabaseFile
 
     /// <summary>
     /// Copies what a connection's open transaction sees page by page, so that the copy returns the rows of every query in the same order.
-    /// The copy is not synced, because no copy is used after a restart.
+    /// It need not be on disk afterwards, because no copy is used after a restart.
     /// </summary>
     /// <param name="copy">The file to create.</param>
+    /// <param name="syncsEarly">Whether it is synced while it grows (see <see cref="TemporaryFile"/>).</param>
     /// <param name="cancellationToken">Cancels within a moment.</param>
     /// <returns>False if it was cancelled; then the copy cannot be used.</returns>
     /// <exception cref="StorageFailedException">Reading or writing failed; the copy cannot be used.</exception>
-    internal static bool TryCopy(Connection source, string copy, CancellationToken cancellationToken)
+    internal static bool TryCopy(Connection source, string copy, bool syncsEarly, CancellationToken cancellationToken)
     {
         foreach (var suffix in _suffixes)
         {
             File.Delete(copy + suffix);
         }
 
-        Backup(source, copy, cancellationToken);
+        Backup(source, copy, syncsEarly, cancellationToken);
         return !cancellationToken.IsCancellationRequested;
     }
 
@@ -269,7 +270,7 @@ internal static class DatabaseFile
         return sqlite.sqlite3_backup_finish(backup);
     }
 
-    private static unsafe void Backup(Connection source, string copy, CancellationToken cancellationToken)
+    private static unsafe void Backup(Connection source, string copy, bool syncsEarly, CancellationToken cancellationToken)
     {
         var sqlite = source.Sqlite;
         nint target = 0;
@@ -282,7 +283,7 @@ internal static class DatabaseFile
                 copy,
                 out target,
                 Sqlite3.OpenReadWrite | Sqlite3.OpenCreate,
-                CountedVfs.NameOf(sqlite, DiskAccount.Of(copy))
+                CountedVfs.NameOf(sqlite, DiskAccount.Of(copy), syncsEarly: syncsEarly)
             );
             if (code == Sqlite3.Ok)
             {

@@ -25,7 +25,6 @@ internal sealed class ImportedFile
     private const int HeaderBytes = 100;
     private const int ProblemsListedMax = 5;
     private const int Utf8 = 1;
-    private const int SyncIntervalMs = 50;
     private const int VirtualTablesAtOnce = 16;
 
     /// <summary>Returns tables of the file whose columns or primary key differ from those in the scratch file.</summary>
@@ -169,7 +168,7 @@ internal sealed class ImportedFile
                 PlainSqlite.Run(connection, $"PRAGMA page_size = {PageBytes}");
                 PlainSqlite.Run(connection, "PRAGMA auto_vacuum = INCREMENTAL");
                 DatabaseFile.Delete(rewritten);
-                if (!TryRewrite(connection, rewritten, mayKeepPages, cancellationToken))
+                if (!CompactCopy.TryWrite(connection, rewritten, mayKeepPages, cancellationToken))
                 {
                     return null;
                 }
@@ -218,33 +217,6 @@ internal sealed class ImportedFile
         // in the log.
         var disk = DiskAccount.Of(folder);
         disk.Require((2 * Math.Min(byteCount, long.MaxValue / 4)) + Math.Min(byteCount, 2 * disk.Room.ReserveBytes) - arrivedCount);
-    }
-
-    /// <summary>Rewrites the file, and syncs the copy while it grows. One sync of gigabytes would delay those of the log.</summary>
-    private static bool TryRewrite(SqliteConnection connection, string path, bool mayKeepPages, CancellationToken cancellationToken)
-    {
-        File.WriteAllBytes(path, []);
-        using var copy = HostSystem.Current.OpenForSync(path);
-        var runtime = DiskAccount.RuntimeOf(path);
-        var isRewritten = false;
-        var rewriting = runtime.Run(
-            () => isRewritten = CompactCopy.TryWrite(connection, path, mayKeepPages, cancellationToken),
-            CancellationToken.None
-        );
-        try
-        {
-            while (!runtime.TryWait(rewriting, TimeSpan.FromMilliseconds(SyncIntervalMs), CancellationToken.None))
-            {
-                FileSync.Sync(copy, path, onlyData: true);
-            }
-        }
-        finally
-        {
-            // Wait also after an error, because the caller closes the connection.
-            runtime.Wait(rewriting, CancellationToken.None);
-        }
-
-        return isRewritten;
     }
 
     /// <summary>Opens an untrusted file that no other program uses.</summary>

@@ -35,16 +35,19 @@ internal static unsafe class CountedVfs
     /// <summary>Opening a file reports no reason. If it fails with less free space than this, the disk is taken to be full.</summary>
     private const long OpenBytesMax = 64 << 10;
 
-    // Never freed, because SQLite may use a VFS after its connection was disposed. Each start of a node adds two.
-    private static readonly ConcurrentDictionary<(Sqlite3, DiskAccount, bool), Lazy<string>> _names = [];
+    // Never freed, because SQLite may use a VFS after its connection was disposed. Each start of a node adds a few.
+    private static readonly ConcurrentDictionary<(Sqlite3, DiskAccount, bool, bool), Lazy<string>> _names = [];
     private static int _count;
 
     /// <summary>The name of the VFS to open a file with.</summary>
     /// <param name="sqlite">The library.</param>
     /// <param name="disk">The file's account.</param>
     /// <param name="forWrites">Whether the connection executes log entries. Then it has the <see cref="EntryTimeVfs"/>'s clock.</param>
-    public static string NameOf(Sqlite3 sqlite, DiskAccount disk, bool forWrites = false) =>
-        _names.GetOrAdd((sqlite, disk, forWrites), key => new(() => Register(key.Item1, key.Item2, key.Item3))).Value;
+    /// <param name="syncsEarly">Whether its databases are synced while they grow, so that they never hold up a sync of the log.</param>
+    public static string NameOf(Sqlite3 sqlite, DiskAccount disk, bool forWrites = false, bool syncsEarly = true) =>
+        _names
+            .GetOrAdd((sqlite, disk, forWrites, syncsEarly), key => new(() => Register(key.Item1, key.Item2, key.Item3, key.Item4)))
+            .Value;
 
     /// <summary>Why the calling thread's last call of SQLite had no room; null if it has failed for another reason.</summary>
     /// <param name="code">The extended result code of that call.</param>
@@ -85,7 +88,7 @@ internal static unsafe class CountedVfs
         return (*file)->Own.Truncate(file, bytes);
     }
 
-    private static string Register(Sqlite3 sqlite, DiskAccount disk, bool forWrites)
+    private static string Register(Sqlite3 sqlite, DiskAccount disk, bool forWrites, bool syncsEarly)
     {
         var name = $"{NodeFiles.VfsPrefix}{Interlocked.Increment(ref _count)}";
         var original = sqlite.sqlite3_vfs_find(null);
@@ -97,7 +100,13 @@ internal static unsafe class CountedVfs
             StateOffset = (original->FileStructBytes + 7) & ~7,
             DiskHandle = GCHandle.ToIntPtr(GCHandle.Alloc(disk)),
             DatabaseOf = sqlite.sqlite3_database_file_object,
-            SyncsEarly = forWrites,
+            IsForWrites = forWrites,
+
+            // Other connections write copies, such as backups. Those of the tools share their disk with no log.
+            UnsyncedBytesMax =
+                forWrites ? UnsyncedBytesMax
+                : syncsEarly && disk != DiskAccount.None ? TemporaryFile.UnsyncedBytesMax
+                : long.MaxValue,
         };
         vfs->Own.Next = 0;
         vfs->Own.Name = (byte*)Marshal.StringToCoTaskMemUTF8(name);
@@ -251,7 +260,7 @@ internal static unsafe class CountedVfs
         }
 
         state->UnsyncedBytes += count;
-        return state->UnsyncedBytes >= UnsyncedBytesMax && state->Vfs->SyncsEarly && meter is not null ? SyncNow(file, NormalSync) : code;
+        return state->UnsyncedBytes >= state->Vfs->UnsyncedBytesMax && meter is not null ? SyncNow(file, NormalSync) : code;
     }
 
     [UnmanagedCallersOnly]
@@ -309,7 +318,7 @@ internal static unsafe class CountedVfs
         (*file)->UnsyncedBytes = 0;
         var code = Sqlite3.Ok;
         var vfs = (*file)->Vfs;
-        vfs->Disk.Sync(Sqlite3.Text((*file)->Name), () => code = (*file)->Original->Sync(file, flags), isBounded: vfs->SyncsEarly);
+        vfs->Disk.Sync(Sqlite3.Text((*file)->Name), () => code = (*file)->Original->Sync(file, flags), isBounded: vfs->IsForWrites);
         return code;
     }
 
@@ -321,7 +330,8 @@ internal static unsafe class CountedVfs
         public int StateOffset;
         public nint DiskHandle;
         public delegate* unmanaged<byte*, nint> DatabaseOf;
-        public bool SyncsEarly;
+        public bool IsForWrites;
+        public long UnsyncedBytesMax;
 
         public readonly DiskAccount Disk => (DiskAccount)GCHandle.FromIntPtr(DiskHandle).Target!;
     }

@@ -334,7 +334,9 @@ internal sealed class TentativeCopies(
                 }
 
                 Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-                content.CopyTo(_ => path, stopping);
+
+                // Offline writes wait for this copy, and without a majority there are no syncs of the log that it could delay.
+                content.Open(database).CopyTo(path, syncsEarly: false);
                 copy = new(database, path, databases.Options, !content.WithoutForeignKeys.Contains(database));
                 index = new(content.Index);
             }

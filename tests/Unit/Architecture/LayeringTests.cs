@@ -201,7 +201,6 @@ public sealed partial class LayeringTests
     /// <summary>The files that create only empty files, headers, locks, or databases in memory.</summary>
     private static readonly string[] HarmlessWriters =
     [
-        "ImportedFile",
         "LogEnd",
         "LogFile",
         "NodeLock",
