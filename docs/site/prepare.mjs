@@ -35,7 +35,7 @@ function include(path) {
     return add(join(path, 'index.md'), page => withLinks(page, `# ${path}\n\n${list}`));
   }
   if (path.endsWith('.md')) return add(path.replace(/README\.md$/, 'index.md'), () => withLinks(path, read(path)));
-  if (/\.(png|svg)$|^docs\/[^/]*\.json$/.test(path)) return add(path, () => readFileSync(path));
+  if (/\.(png|svg)$|^docs\/[^/]*\.(json|yml)$/.test(path)) return add(path, () => readFileSync(path));
   return add(`${path}.md`, () => `---\n_noindex: true\n---\n# ${path}\n\n${fenced(extname(path).slice(1) || 'text', read(path))}`);
 }
 

@@ -2,7 +2,7 @@
 
 # What the tests in tests/Full and the native build run, as arguments for "need".
 full_test_programs=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base nginx=nginx-light gcc=build-essential
-  haproxy=haproxy python3=python3)
+  haproxy=haproxy python3=python3 promtool=prometheus)
 
 has() { # program...
   local program

@@ -64,6 +64,9 @@ internal sealed class NodeGauges
         }
     }
 
+    private Measurement<long>[] OfBackups(Func<BackupScheduleStatus, long> valueOf) =>
+        Picture.Backups is { } backups ? [new(valueOf(backups))] : [];
+
     private void AddIdentity()
     {
         Gauge("distdb.build.info", "Version information; always 1.", () =>
@@ -168,9 +171,30 @@ internal sealed class NodeGauges
     {
         _meter.CreateObservableGauge<double>(
             "distdb.backup.age",
-            () => Picture.NewestBackupAt is { } at ? [new(Math.Max(0, (DateTimeOffset.UtcNow - at).TotalSeconds))] : [],
+            () =>
+                Picture.Backups is null ? []
+                : Picture.NewestBackupAt is { } at ? [new(Math.Max(0, (DateTimeOffset.UtcNow - at).TotalSeconds))]
+                : [new(double.PositiveInfinity)],
             "s",
-            "Time since the newest scheduled backup; absent if there is none, or this node does not make backups."
+            "Time since the newest scheduled backup; infinite if there is none, and absent if this node does not make backups."
+        );
+        _meter.CreateObservableGauge<double>(
+            "distdb.backup.interval",
+            () => Picture.Backups is { } backups ? [new(backups.IntervalS)] : [],
+            "s",
+            "Interval of scheduled backups (--backup-every); absent if this node does not make backups."
+        );
+        Gauge("distdb.backup.failing", "1 if the last scheduled backup has failed, or lacks a database.", () =>
+            OfBackups(backups => Bit(backups.LastFailure is { IsResolved: false }))
+        );
+        Gauge("distdb.backup.damaged", "1 if a scheduled backup has found a damaged file within the last day.", () =>
+            OfBackups(backups => Bit(backups.Damaged is not null))
+        );
+        Gauge("distdb.backup.other_writers", "Other clusters that store backups in the same target.", () =>
+            OfBackups(backups => backups.OtherWriters?.Count ?? 0)
+        );
+        Gauge("distdb.archive.failing", "1 if the log archive cannot be written or uploaded; absent if this node has no archive.", () =>
+            Picture.Archive is { } archive ? [new(Bit(archive.LastFailure is { IsResolved: false }))] : []
         );
         Gauge("distdb.archive.index", "Index of the last archived log entry; absent if this node has no archive.", () =>
             _monitor.View.ArchivedIndex is { } archived ? [new(archived.Value)] : []

@@ -1,0 +1,132 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using DistDb.Node.Backups;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.System.Backups;
+
+/// <summary>
+/// The rules in <c>docs/prometheus-alerts.yml</c> fire for real failures, and not otherwise. Each test scrapes real nodes, and lets
+/// <c>promtool</c> evaluate the rules as if the metrics had stayed the same for twenty minutes.
+/// </summary>
+public sealed partial class AlertTests
+{
+    /// <summary>The alerts that fire, without one that depends on the machine which runs the test.</summary>
+    private const string Firing = """group by (alertname) (ALERTS{alertstate="firing",alertname!="DistDbDiskAlmostFull"})""";
+
+    private static readonly string _rules = Repository.PathOf("docs/prometheus-alerts.yml");
+
+    [Fact]
+    public async Task Healthy_cluster_has_no_alert_but_a_dead_node_and_a_lost_quorum_have()
+    {
+        await using var place = new BackupPlace { Interval = "10s" };
+        await using var cluster = BackedUpCluster.Create(place, nodeCount: 2);
+        await cluster.StartAsync();
+        await cluster.Processes.WaitUntilAsync("the replicas were compared", cluster.Master.HasVerifiedAsync);
+        await cluster.Processes.WaitUntilAsync("the master has seen a backup", async () =>
+            (await cluster.StatusAsync()).GetProperty("newest_backup_at").ValueKind == JsonValueKind.String
+        );
+
+        await ShouldFireAsync(cluster, []);
+        var names = (await ScrapeAsync(cluster.Master)).Select(sample => sample.Name).ToHashSet();
+        names.Should().Contain(MetricNames().Matches(await File.ReadAllTextAsync(_rules)).Select(name => name.Value));
+
+        cluster.Processes[2].Kill();
+        await ShouldFireAsync(cluster, ["DistDbNodeDown", "DistDbPeerUnreachable"]);
+
+        cluster.Processes[1].Kill();
+        await ShouldFireAsync(cluster, ["DistDbDataStale", "DistDbNodeDown", "DistDbNodeNotReady", "DistDbPeerUnreachable"]);
+    }
+
+    [Fact]
+    public async Task Target_that_has_never_worked_has_alerts()
+    {
+        await using var place = new BackupPlace();
+        await using var cluster = BackedUpCluster.Create(place);
+
+        // A node refuses to start if its target is a file, but not if the parent of the target is one.
+        Directory.Delete(place.Folder);
+        await File.WriteAllTextAsync(place.Folder, "not a folder");
+        try
+        {
+            await cluster.StartAsync();
+            await ShouldFireAsync(cluster, ["DistDbArchiveBehind", "DistDbArchiveFailing", "DistDbBackupFailing", "DistDbBackupTooOld"]);
+        }
+        finally
+        {
+            File.Delete(place.Folder);
+            Directory.CreateDirectory(place.Folder);
+        }
+    }
+
+    [Fact]
+    public async Task Damaged_object_and_a_second_writer_have_alerts()
+    {
+        await using var place = new BackupPlace { Interval = "3s" };
+        await using var cluster = BackedUpCluster.Create(place);
+        await using var other = BackedUpCluster.Create(place);
+        await cluster.StartAsync();
+        var list = BackupList.Read(BackupSource.LocationIn(place.Backups, await cluster.WaitUntilBackedUpAsync()))!;
+
+        await place.DamageAsync($"backups/{list.Databases[0].Object!.Name}", content => content[..100]);
+        await other.StartAsync();
+
+        await ShouldFireAsync(cluster, ["DistDbBackupDamaged", "DistDbBackupTargetShared"]);
+    }
+
+    /// <summary>Waits until exactly these alerts fire for the master, or for a dead node.</summary>
+    private static Task ShouldFireAsync(BackedUpCluster cluster, string[] alerts) =>
+        Wait.ForAsync(async () =>
+        {
+            var up = cluster.Processes.Nodes.Select(node => new Sample("up", $"instance=\"{node.Id}\"", node.IsRunning ? "1" : "0"));
+            var samples = (await ScrapeAsync(cluster.Master)).Concat(up);
+            var test = new
+            {
+                rule_files = new[] { _rules },
+                tests = new[]
+                {
+                    new
+                    {
+                        interval = "1m",
+                        input_series = samples.Select(sample => new
+                        {
+                            series = $"{sample.Name}{{job=\"distdb\",{sample.Labels}}}",
+                            values = string.Join(' ', Enumerable.Repeat(sample.Value, 21)),
+                        }),
+                        promql_expr_test = new[]
+                        {
+                            new
+                            {
+                                expr = Firing,
+                                eval_time = "20m",
+                                exp_samples = alerts.Select(alert => new { labels = $"{{alertname=\"{alert}\"}}", value = 1 }),
+                            },
+                        },
+                    },
+                },
+            };
+
+            // JSON is also YAML.
+            await File.WriteAllTextAsync(Path.Combine(cluster.Processes.Folder, "test.yml"), JsonSerializer.Serialize(test));
+            var (exitCode, output) = await BashCommand.RunAsync(
+                cluster.Processes.Folder,
+                $"{Prerequisites.Program("promtool")} test rules test.yml"
+            );
+            exitCode.Should().Be(0, output);
+        });
+
+    private static async Task<List<Sample>> ScrapeAsync(ProcessNode node) =>
+        [
+            .. Samples()
+                .Matches((await node.GetAsync("/metrics")).Text)
+                .Select(line => new Sample(line.Groups["name"].Value, line.Groups["labels"].Value, line.Groups["value"].Value)),
+        ];
+
+    [GeneratedRegex(@"^(?<name>distdb_\w+)(\{(?<labels>.*)\})? (?<value>\S+)$", RegexOptions.Multiline)]
+    private static partial Regex Samples();
+
+    [GeneratedRegex(@"\bdistdb_\w+")]
+    private static partial Regex MetricNames();
+
+    private sealed record Sample(string Name, string Labels, string Value);
+}
