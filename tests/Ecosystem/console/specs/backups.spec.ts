@@ -98,6 +98,21 @@ test('replaces a database only after a confirmation', async ({ page }) => {
   await restoreAs(page, 'main', value)
 })
 
+test('undoes a write from its entry in the query log', async ({ page }) => {
+  await cluster.send({ command: 'create_db', database: 'undone' })
+  await cluster.send({ command: 'exec', database: 'undone', query: 'CREATE TABLE t AS SELECT 5 AS a' })
+  await cluster.send({ command: 'exec', database: 'undone', query: 'UPDATE t SET a = 666' })
+  const entry = Number(await statusOf('applied_index'))
+  await expect.poll(async () => Number(await statusOf('archived_index'))).toBeGreaterThanOrEqual(entry)
+
+  await open(page, cluster.url(1), 'history')
+  await page.getByText('UPDATE t SET a = 666').click()
+  await page.getByRole('button', { name: 'Restore to just before this' }).click()
+  await expect(page.getByLabel('Restore as')).toHaveValue('undone_restored')
+  await expectAccessible(page)
+  await restoreAs(page, 'undone_restored', 5)
+})
+
 test('the dialog closes after a restore, even if the user returns before the browser reports the new URL', async ({ page }) => {
   // Runs before the listeners of the page.
   await page.addInitScript(() => addEventListener('hashchange', event => event.isTrusted && history.replaceState(null, '', '#/backups')))

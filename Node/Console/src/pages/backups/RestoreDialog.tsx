@@ -17,16 +17,24 @@ const points = [
   { value: 'last', label: 'End of archive' },
 ]
 
-/** Creates or replaces a database from a stored backup, or (null) as of a point in time. */
-export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onClose: () => void }) {
+interface Props {
+  /** The stored backup to restore; null for a point in time. */
+  backup: Backup | null
+  /** A write to undo. The dialog then offers to restore its database to the entry before it. */
+  undone?: { database: string; entry: number }
+  onClose: () => void
+}
+
+/** Creates or replaces a database from a stored backup, or as of a point in time. */
+export function RestoreDialog({ backup, undone, onClose }: Props) {
   const connection = useConnection()
   const master = useMasterOrigin()
   const names = (useDatabases().data?.databases ?? []).map(d => d.name)
-  const [source, setSource] = useState('main')
+  const [source, setSource] = useState(undone?.database ?? 'main')
   const [typedName, setName] = useState<string | null>(null)
-  const [point, setPoint] = useState('time')
+  const [point, setPoint] = useState(undone ? 'entry' : 'time')
   const [time, setTime] = useState('')
-  const [entry, setEntry] = useState('')
+  const [entry, setEntry] = useState(undone ? `${undone.entry - 1}` : '')
   // The confirmation is for one name, so that it does not apply to another one that is typed later.
   const [replaced, setReplaced] = useState<string | null>(null)
   const [withTokens, setWithTokens] = useState(false)
@@ -64,7 +72,13 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
     <Modal
       opened
       onClose={onClose}
-      title={backup ? `Restore the backup of ${formatTime(backup.made_at)}` : 'Restore a point in time'}
+      title={
+        backup
+          ? `Restore the backup of ${formatTime(backup.made_at)}`
+          : undone
+            ? `Restore to just before log entry ${undone.entry}`
+            : 'Restore a point in time'
+      }
       closeOnClickOutside={false}
       closeOnEscape={!isBusy}
       withCloseButton={!isBusy}
@@ -72,7 +86,13 @@ export function RestoreDialog({ backup, onClose }: { backup: Backup | null; onCl
     >
       <form onSubmit={event => void submit(event)}>
         <Stack gap="sm">
-          {backup === null && (
+          {undone && (
+            <Text size="sm">
+              The restored database has neither this write nor any later one. Writes that were committed together with it, in the same log
+              entry, are left out too.
+            </Text>
+          )}
+          {backup === null && !undone && (
             <>
               <SegmentedControl aria-label="Kind of point" data={points} value={point} onChange={setPoint} fullWidth />
               {point === 'time' && (

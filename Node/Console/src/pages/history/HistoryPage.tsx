@@ -3,6 +3,7 @@ import { useState } from 'react'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { Page } from '../../components/Page'
+import { RestoreDialog } from '../backups/RestoreDialog'
 import { EntryDialog } from './EntryDialog'
 import { conditionsOf, useLogFilters } from './filters'
 import { LogFilterBar } from './LogFilterBar'
@@ -15,6 +16,7 @@ export default function HistoryPage() {
   const { filters, typed, type } = useLogFilters()
   const [isPaused, setPaused] = useState(false)
   const [opened, setOpened] = useState<LogEntry | null>(null)
+  const [undone, setUndone] = useState<LogEntry | null>(null)
   const { entries, error, loadOlder, reload } = useLog(filters, isPaused)
   const isFiltered = conditionsOf(filters).conditions.length > 0
   return (
@@ -55,7 +57,8 @@ export default function HistoryPage() {
           )}
         </section>
       </div>
-      {opened && <EntryDialog entry={opened} onClose={() => setOpened(null)} />}
+      {opened && !undone && <EntryDialog entry={opened} onUndo={() => setUndone(opened)} onClose={() => setOpened(null)} />}
+      {undone && <RestoreDialog backup={null} undone={undone} onClose={() => setUndone(null)} />}
     </Page>
   )
 }
