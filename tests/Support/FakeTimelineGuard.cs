@@ -4,6 +4,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Tests.Support;
 
 /// <summary>A cluster's timeline without a cluster. A new timeline begins at once.</summary>
+/// <param name="current">The timeline at the start, or null if the cluster has none yet.</param>
 /// <param name="contains">Decides <see cref="ContainsAsync"/> from an entry and its last write.</param>
 internal sealed class FakeTimelineGuard(Timeline? current, Func<long, long?, bool?> contains) : ITimelineGuard
 {

@@ -20,6 +20,7 @@ internal sealed class BackedUpCluster : IAsyncDisposable
     public string TokenFile => Path.Combine(Processes.Folder, "admin.token");
 
     /// <summary>Creates a cluster without starting it.</summary>
+    /// <param name="place">Where it stores its backups and its archive.</param>
     /// <param name="nodeCount">The number of nodes in addition to the master.</param>
     /// <param name="options">Further options of all nodes.</param>
     public static BackedUpCluster Create(BackupPlace place, int nodeCount = 0, params string[] options)

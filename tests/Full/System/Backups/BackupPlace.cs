@@ -70,6 +70,7 @@ internal sealed class BackupPlace : IAsyncDisposable
     }
 
     /// <summary>Changes a file, unless it has been deleted.</summary>
+    /// <param name="name">The name of the file, relative to the place.</param>
     /// <param name="change">Returns the new content, or null to delete the file.</param>
     public async Task DamageAsync(string name, Func<byte[], byte[]?> change)
     {

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using DistDb.Node.Backups;
-using DistDb.Tests.Support;
 using DistDb.Tools;
 using State = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
@@ -13,6 +12,9 @@ namespace DistDb.Tests.System.Backups;
 /// exactly those rows or a refusal, and <c>distdb backup --check</c> must have predicted which. The first row of a database names its
 /// tenant.
 /// </summary>
+/// <param name="place">Where all clusters store their backups and archives.</param>
+/// <param name="random">Chooses the steps.</param>
+/// <param name="nodeCount">The number of nodes of each cluster in addition to the master.</param>
 /// <param name="counts">Counts what has happened, by its description.</param>
 internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCount, IDictionary<string, int> counts) : IAsyncDisposable
 {
@@ -31,6 +33,7 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
     private bool _isForked;
 
     /// <summary>Runs a number of random steps, and then loses all clusters.</summary>
+    /// <param name="stepCount">The number of steps.</param>
     /// <param name="branchesEarly">Whether the third step starts a second cluster, which a short run might otherwise never do.</param>
     public async Task RunAsync(int stepCount, bool branchesEarly)
     {
@@ -238,6 +241,7 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
     }
 
     /// <summary>Restores a database as of a random point of the cluster's history.</summary>
+    /// <param name="line">The cluster and its history.</param>
     /// <param name="inPlace">Whether it gets its own name and its tokens.</param>
     private async Task RestoreAsync(Line line, bool inPlace)
     {
@@ -333,6 +337,8 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
     private static JsonSerializerOptions Json { get; } = new() { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower };
 
     /// <summary>Compares all databases with the model, and checks that each opens only to the token of its tenant.</summary>
+    /// <param name="cluster">The cluster whose databases are read.</param>
+    /// <param name="state">The rows that the model expects.</param>
     /// <param name="except">The databases that may be missing.</param>
     /// <returns>The state without the missing ones.</returns>
     private async Task<State> RequireStateAsync(BackedUpCluster cluster, State state, HashSet<string> except)
@@ -355,8 +361,7 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
         return state;
     }
 
-    /// <summary>The rows of all databases at some moment.</summary>
-    /// <param name="Cluster">The cluster in whose log <paramref name="Index"/> is.</param>
+    /// <summary>The rows of all databases at some moment, which is entry <c>Index</c> in the log of <c>Cluster</c>.</summary>
     private sealed record Point(long Index, string Time, State State, BackedUpCluster Cluster);
 
     /// <summary>A running cluster, and its history, which begins with that of its ancestors.</summary>
