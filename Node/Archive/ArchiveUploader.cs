@@ -80,11 +80,13 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
         // Before the segments are listed: an end in the store must never be ahead of its segments, or a restore takes them for lost.
         var end = Directory.GetFiles(folder).Where(f => LogEnd.TryParse(f) is not null).MaxBy(f => LogEnd.TryParse(f)!.TimeMs);
         var segments = ArchiveSegment.List(folder).OrderBy(s => s.First).ToList();
+        Queue<ArchiveSegment> waiting = new(segments.Where(s => !_uploaded.Contains(s.Path)));
         try
         {
-            foreach (var segment in segments.Where(s => !_uploaded.Contains(s.Path)))
+            while (waiting.TryPeek(out var segment))
             {
                 await UploadAsync(segment, cancellationToken);
+                waiting.Dequeue();
                 _uploaded.Add(segment.Path);
                 Interlocked.Exchange(ref _uploadedIndex, segment.Last.Value);
             }
@@ -110,7 +112,6 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
             if (_failureReportedAt is not { } reportedAt || time.GetElapsedTime(reportedAt) >= _failureReportInterval)
             {
                 _failureReportedAt = time.GetTimestamp();
-                var waiting = segments.Where(s => !_uploaded.Contains(s.Path)).ToList();
                 Failed(e.Message, waiting.Count, waiting.Sum(s => new FileInfo(s.Path).Length));
             }
 

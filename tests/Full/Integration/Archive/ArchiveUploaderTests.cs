@@ -75,6 +75,21 @@ public sealed class ArchiveUploaderTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Outage_that_begins_after_the_segments_were_uploaded_is_only_reported()
+    {
+        using var uploader = Open();
+        Add(1, 5);
+        Add(6, 9);
+        new LogEnd(_cluster, 9, 1000).WriteTo(_folder.FullName, new(1));
+        _server.Fault = request => request.Contains("-end-") ? ObjectStoreFault.Unavailable : ObjectStoreFault.None;
+
+        await uploader.FinishAsync();
+
+        _failures.Should().ContainSingle().Which.Should().StartWith("0 segments, 0 bytes: ");
+        uploader.UploadedIndex.Value.Should().Be(9);
+    }
+
+    [Fact]
     public async Task Damaged_upload_is_repeated()
     {
         using var uploader = Open();
