@@ -216,6 +216,12 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
     {
         var kind = Pick(["backups/objects/distdb-", "backups/objects/distdb-", "backups/distdb-", "log/distdb-log-"]);
         var names = (await place.ListAsync(kind)).FindAll(name => !name.Contains("-end-"));
+        if (names.Count == 0)
+        {
+            // The first segment has not been closed yet, or the only backup was deleted.
+            return;
+        }
+
         var (name, fault, position) = (Pick(names), random.Next(4), random.NextDouble());
 
         // A restore needs at least one segment of its timeline, even for the entry of a backup.

@@ -6,6 +6,7 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 using DistDb.Node;
+using DistDb.Node.Archive;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 using FluentAssertions.Execution;
@@ -161,7 +162,7 @@ public sealed class OptionTests : IDisposable
                 )
             ).ExitCode == ExitCode.Success
         );
-        var timeline = (await cluster.Master.StatusAsync())!.Value.GetProperty("timeline").GetProperty("id").GetString()![..8];
+        var timeline = $"{ArchiveSegment.List(Path.Combine(cluster.Folder, "archive-0")).First().TimelineId}"[..8];
         await ShouldPrintAsync($"restore copy --from {{folder}}/main.db --replace --timeline {timeline}", "copy");
         await ShouldPrintAsync(
             $"backup --check --from {{folder}}/main.db --archive {{folder}}/archive-0 --timeline {timeline}"
