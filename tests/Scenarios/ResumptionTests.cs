@@ -92,6 +92,30 @@ public sealed class ResumptionTests
         (await ValuesAsync(cluster)).Should().Equal(0, 1, 2);
     }
 
+    [ScenarioTheory]
+    [InlineData(1, 2)]
+    [InlineData(2, 1)]
+    public async Task Successive_holders_of_the_write_lock_are_resumed_in_their_order(int readerNode, int writerNode)
+    {
+        await using var cluster = await StartAsync();
+        using var reader = cluster[readerNode].Transactions.Open(_immediate, out _)!;
+        (await reader.BeginAsync(_limit, default)).Should().BeNull();
+        await RunAsync(reader, "SELECT n FROM t");
+        await Task.Delay(TimeSpan.FromMilliseconds(10), cluster.Time);
+
+        // The leader releases the lock, but the reader's node never hears of it.
+        cluster.Network.Drop(letter => (letter.From, letter.To) == (0, readerNode));
+        var commit = reader.CommitAsync(_limit, default);
+        using var writer = cluster[writerNode].Transactions.Open(_immediate, out _)!;
+        (await writer.BeginAsync(_limit, default)).Should().BeNull();
+        await RunAsync(writer, Increment);
+        await FailOverAsync(cluster);
+
+        (await writer.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        (await commit).Should().BeOfType<WriteResult.Done>();
+        (await ValuesAsync(cluster)).Should().Equal(1);
+    }
+
     [Scenario]
     public async Task The_new_leader_waits_for_a_large_transaction_that_smaller_messages_overtake()
     {

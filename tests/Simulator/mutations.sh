@@ -128,7 +128,7 @@ mutate used-key-precedes $writer '_writes.IsUsed(key)' 'false'
 mutate group-is-split Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' ''
 mutate group-waits-for-idle $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '(100 * owner.PassingTime)'
 mutate heir-not-named $transactions/CommitGroup.cs 'first.Position.Value, _holder)' 'first.Position.Value, null)'
-mutate heir-before-group Replication/Writes/WriteQueue.cs '{ Point.FollowsGroup: true }' '{ AgeMs: -1 }'
+mutate heir-before-group Replication/Writes/WriteQueue.cs '(other.FollowsGroup || (!one.FollowsGroup && ' '(!other.FollowsGroup && ('
 mutate old-leader-not-awaited $transactions/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ''
 mutate successor-of-overruled Database/Writes/OverruledEntry.cs 'if (MayFollowLostMember(i))' 'if (i < 0)'
 

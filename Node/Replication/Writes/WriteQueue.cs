@@ -559,17 +559,11 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         public void Add(QueuedWrite write) => Insert(write, before: ReleasesLock(write) ? Find(other => !ReleasesLock(other)) : null);
 
         /// <summary>
-        /// Adds a write at the front, but behind the commits that it must wait for. The heir of a group also stays behind the transactions
-        /// that are being resumed, because one of them may be about to commit that group.
+        /// Adds a write at the front, but behind the commits that it must wait for. Resumed transactions keep the order in which they had
+        /// the lock, because the earlier one may still be waiting for the result of its commit.
         /// </summary>
-        public void PutBack(QueuedWrite write)
-        {
-            var isHeir = ResumptionOf(write) is { Point.FollowsGroup: true };
-            Insert(
-                write,
-                ReleasesLock(write) ? Writes.First : Find(other => !ReleasesLock(other) && !(isHeir && ResumptionOf(other) is not null))
-            );
-        }
+        public void PutBack(QueuedWrite write) =>
+            Insert(write, ReleasesLock(write) ? Writes.First : Find(other => !ReleasesLock(other) && !IsResumedBefore(other, write)));
 
         /// <summary>Removes some writes, and returns them in their order.</summary>
         public List<QueuedWrite> RemoveAll(Func<QueuedWrite, bool> which)
@@ -601,7 +595,12 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             return node;
         }
 
-        private static Resumption? ResumptionOf(QueuedWrite write) => write.LockRequester?.Stage.Request?.Resumption;
+        /// <summary>The heir of a group comes last, because one of the others may be about to commit that group.</summary>
+        private static bool IsResumedBefore(QueuedWrite first, QueuedWrite second) =>
+            (PointOf(first), PointOf(second)) is ({ } one, { } other)
+            && (other.FollowsGroup || (!one.FollowsGroup && one.Context.TimeMs <= other.Context.TimeMs));
+
+        private static ResumePoint? PointOf(QueuedWrite write) => write.LockRequester?.Stage.Request?.Resumption?.Point;
 
         private static bool IsOfTransaction(QueuedWrite write) => write.LockRequester is not null || write.Command.Interactive is not null;
 
