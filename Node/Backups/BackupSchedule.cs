@@ -127,8 +127,7 @@ internal sealed partial class BackupSchedule(
             {
                 if (!await TryWaitUntilDueAsync(stoppingToken) || !await TryBackUpAsync(stoppingToken))
                 {
-                    Volatile.Write(ref _nextAtMs, (time.GetUtcNow() + RetryInterval).ToUnixTimeMilliseconds());
-                    await Task.Delay(RetryInterval, time, stoppingToken);
+                    await WaitForRetryAsync(RetryInterval, stoppingToken);
                 }
             }
         }
@@ -142,6 +141,12 @@ internal sealed partial class BackupSchedule(
     {
         (target as IDisposable)?.Dispose();
         base.Dispose();
+    }
+
+    private Task WaitForRetryAsync(TimeSpan delay, CancellationToken cancellationToken)
+    {
+        Volatile.Write(ref _nextAtMs, (time.GetUtcNow() + delay).ToUnixTimeMilliseconds());
+        return Task.Delay(delay, time, cancellationToken);
     }
 
     /// <summary>Whether the node is stopping. Any other failure is retried, because a backup does not change the node's data.</summary>
@@ -329,8 +334,10 @@ internal sealed partial class BackupSchedule(
             var targetLock = await target.TryEnterAsync(cancellationToken);
             if (targetLock is null)
             {
-                // Another node is creating the backup. If it fails, this node tries again later.
-                return false;
+                // Another node is creating the backup. If it fails, this node tries again later. An odd share of the interval keeps
+                // it out of step with another cluster in the same target, which would otherwise hold the lock at every attempt.
+                await WaitForRetryAsync(RetryInterval * 0.618, cancellationToken);
+                return true;
             }
 
             await using var _ = targetLock;

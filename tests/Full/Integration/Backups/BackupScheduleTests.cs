@@ -253,6 +253,22 @@ public sealed class BackupScheduleTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Another_cluster_that_locks_the_folder_every_five_minutes_does_not_prevent_backups()
+    {
+        var target = new BackupFolder(Folder);
+        await target.PrepareAsync(CancellationToken.None);
+        var other = await target.TryEnterAsync(CancellationToken.None);
+        using var schedule = await StartAsync();
+        await UntilWaitingAsync(0);
+        await other!.DisposeAsync();
+
+        _time.Advance(4 * _minute);
+
+        await UntilWaitingAsync(1);
+        Names.Should().HaveCount(1);
+    }
+
+    [Fact]
     public async Task Backup_waits_for_the_restore_of_a_new_cluster_and_follows_it_immediately()
     {
         Directory.CreateDirectory(Folder);
