@@ -264,8 +264,10 @@ internal sealed class S3Store(ObjectLocation location, IAmazonS3 client, TimePro
         {
             return await call(cancellationToken).ConfigureAwait(false);
         }
-        catch (Exception e) when (!cancellationToken.IsCancellationRequested && Translate(e) is { } translated)
+        catch (Exception e) when (Translate(e) is { } translated)
         {
+            // A failure can coincide with the cancellation. Callers do not expect the SDK's own exceptions.
+            cancellationToken.ThrowIfCancellationRequested();
             throw translated;
         }
     }

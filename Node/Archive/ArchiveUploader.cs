@@ -77,12 +77,13 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
             return true;
         }
 
-        // Before the segments are listed: an end in the store must never be ahead of its segments, or a restore takes them for lost.
-        var end = Directory.GetFiles(folder).Where(f => LogEnd.TryParse(f) is not null).MaxBy(f => LogEnd.TryParse(f)!.TimeMs);
-        var segments = ArchiveSegment.List(folder).OrderBy(s => s.First).ToList();
-        Queue<ArchiveSegment> waiting = new(segments.Where(s => !_uploaded.Contains(s.Path)));
+        Queue<ArchiveSegment> waiting = [];
         try
         {
+            // Before the segments are listed: an end in the store must never be ahead of its segments, or a restore takes them for lost.
+            var end = Directory.GetFiles(folder).Where(f => LogEnd.TryParse(f) is not null).MaxBy(f => LogEnd.TryParse(f)!.TimeMs);
+            var segments = ArchiveSegment.List(folder).OrderBy(s => s.First).ToList();
+            waiting = new(segments.Where(s => !_uploaded.Contains(s.Path)));
             while (waiting.TryPeek(out var segment))
             {
                 await UploadAsync(segment, cancellationToken);
@@ -112,7 +113,7 @@ internal sealed class ArchiveUploader(string folder, Func<ObjectStore> open, Tim
             if (_failureReportedAt is not { } reportedAt || time.GetElapsedTime(reportedAt) >= _failureReportInterval)
             {
                 _failureReportedAt = time.GetTimestamp();
-                Failed(e.Message, waiting.Count, waiting.Sum(s => new FileInfo(s.Path).Length));
+                Failed(e.Message, waiting.Count, waiting.Sum(s => new FileInfo(s.Path) is { Exists: true } file ? file.Length : 0));
             }
 
             return false;

@@ -121,8 +121,9 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
         {
             return await content.ReadAsync(buffer.AsMemory(0, BufferBytes), timeout.Token);
         }
-        catch (Exception e) when (!cancellationToken.IsCancellationRequested && store.Translate(e) is { } translated)
+        catch (Exception e) when (store.Translate(e) is { } translated)
         {
+            cancellationToken.ThrowIfCancellationRequested();
             throw translated;
         }
     }

@@ -90,6 +90,22 @@ public sealed class ArchiveUploaderTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Segment_that_is_deleted_during_an_outage_is_no_internal_error()
+    {
+        using var uploader = Open();
+        var path = Path.Combine(_folder.FullName, Add(1, 5));
+        _server.Fault = _ =>
+        {
+            File.Delete(path);
+            return ObjectStoreFault.Unavailable;
+        };
+
+        await uploader.FinishAsync();
+
+        _failures.Should().ContainSingle().Which.Should().StartWith("1 segments, 0 bytes: ");
+    }
+
+    [Fact]
     public async Task Damaged_upload_is_repeated()
     {
         using var uploader = Open();
