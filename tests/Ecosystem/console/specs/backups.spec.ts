@@ -99,6 +99,7 @@ test('replaces a database only after a confirmation', async ({ page }) => {
 })
 
 test('undoes a write from its entry in the query log', async ({ page }) => {
+  await expect.poll(() => statusOf('newest_backup_at')).not.toBeNull()
   await cluster.send({ command: 'create_db', database: 'undone' })
   await cluster.send({ command: 'exec', database: 'undone', query: 'CREATE TABLE t AS SELECT 5 AS a' })
   await cluster.send({ command: 'exec', database: 'undone', query: 'UPDATE t SET a = 666' })
