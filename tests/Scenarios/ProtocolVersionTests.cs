@@ -176,7 +176,7 @@ public sealed class ProtocolVersionTests
             .Assembly.GetTypes()
             .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType != t)
             .Should()
-            .HaveCount(14, "the oldest version has these, and older nodes would stop at any other");
+            .HaveCount(13, "the oldest version has these, and older nodes would stop at any other");
 
     private static WriteBatch UnmarkedBatch(WriteCommand write) =>
         new(TimeMs: 1, Seed: 0, [new(write, default)]) { Protocol = ProtocolVersion.Unmarked };

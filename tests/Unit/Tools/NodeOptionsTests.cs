@@ -64,6 +64,7 @@ public sealed class NodeOptionsTests : IDisposable
         [$"--archive-prune {Archive} {Backups}"] = (s => s.Backups?.PrunesArchive, true),
         ["--restore-from old.tar"] = (s => Path.GetFileName(s.Restore?.Source), "old.tar"),
         [$"--at 7 --restore-from old.tar {Archive}"] = (s => s.Restore?.Target?.ToString(), "entry 7"),
+        ["--timeline 5f1c07d2 --restore-from old.tar"] = (s => s.Restore?.Timeline, "5f1c07d2"),
         ["--history 90001"] = (s => s.Replication.Writes.HistoryRowsMax, 90_001),
         ["--history-age 20d"] = (s => s.Replication.Writes.HistoryAgeMax, TimeSpan.FromDays(20)),
         ["--log-reads"] = (s => s.Replication.Writes.RecordsReads, true),
