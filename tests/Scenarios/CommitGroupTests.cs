@@ -354,6 +354,22 @@ public sealed class CommitGroupTests
     }
 
     [Scenario]
+    public async Task Write_freeze_of_a_move_waits_for_the_commits_of_a_group()
+    {
+        await using var cluster = await TenantCluster.StartAsync(ScenarioCluster.Options);
+        var options = _immediate with { Database = "b" };
+        var alone = await BeginAsync(cluster[0], options);
+        var beginning = BeginAsync(cluster[0], options, "UPDATE t SET n = 1");
+        alone.Dispose();
+        using var first = await beginning;
+        var freeze = cluster[0].Moves.FreezeAsync("b", Guid.NewGuid(), "http://target:8080", Caller.Node, default);
+
+        var commit = Done(await first.CommitAsync(_limit, default));
+
+        Done((await freeze).Result).Index.Should().BeGreaterThan(commit.Index);
+    }
+
+    [Scenario]
     public async Task Group_of_a_leader_that_hands_over_is_awaited()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

@@ -81,10 +81,11 @@ internal sealed class CommitGroups(
     public (TransactionRequest Request, TaskCompletionSource<TransactionReply?> Answer)? TakeWaiting(string database, Term term)
     {
         // A deferred transaction that has read a snapshot would be compared with uncommitted rows. And the leader must not end a
-        // transaction for its long wait while that is already running here.
+        // transaction for its long wait while that is already running here. The node itself takes the lock only to wait for all earlier
+        // commits, as before the write freeze of a move. As a member, it would freeze the database ahead of them, and they would fail.
         var waiting = leaderCalls.TakeOldest(
             (request, remaining) =>
-                request is { RequestsLock: true, Start: { Reads.Count: 0 } start }
+                request is { RequestsLock: true, Start: { Reads.Count: 0, Caller.Client: not null } start }
                 && (start.Database, request.Term) == (database, term)
                 && remaining > 4 * PassingTime
         );
