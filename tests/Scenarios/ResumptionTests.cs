@@ -282,6 +282,43 @@ public sealed class ResumptionTests
     }
 
     [Scenario]
+    public async Task Transactions_that_get_the_lock_during_a_slow_sync_of_their_node_have_time_to_use_it()
+    {
+        await using var cluster = await StartWithDefaultLimitsAsync();
+        using var holder = cluster[2].Transactions.Open(_immediate, out _)!;
+        (await holder.BeginAsync(_limit, default)).Should().BeNull();
+        var waiting = await QueueIncrementsAsync(cluster, 3);
+
+        // The entry is large, as when a node catches up. A small one could be synced by the thread that receives the leader's messages.
+        cluster.Machines[1].Disk.Hangs = true;
+        await TenantCluster.DoAsync(cluster, 0, "b", $"UPDATE t SET n = length('{new string('x', 100_000)}')");
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        holder.Dispose();
+        await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        cluster.Machines[1].Disk.Hangs = false;
+
+        await waiting;
+        (await ValuesAsync(cluster)).Should().Equal(3);
+    }
+
+    [Scenario]
+    public async Task A_silent_node_delays_others_only_once_and_loses_only_the_transaction_with_the_lock()
+    {
+        await using var cluster = await StartWithDefaultLimitsAsync();
+        using var holder = await BeginAsync(cluster, _immediate, Increment);
+        var waiting = await QueueIncrementsAsync(cluster, 5);
+
+        cluster.Network.CutOff(1);
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.9), cluster.Time);
+        cluster.Network.Heal();
+
+        await waiting;
+        var result = await holder.CommitAsync(_limit, default);
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.TransactionLost);
+        (await ValuesAsync(cluster)).Should().Equal(6);
+    }
+
+    [Scenario]
     public async Task A_node_that_stops_refuses_new_transactions_and_waits_for_the_active_ones()
     {
         await using var cluster = await StartAsync();
@@ -335,6 +372,24 @@ public sealed class ResumptionTests
         (await transaction.BeginAsync(_limit, isStatementNext: true, default)).Should().BeNull();
         await RunAsync(transaction, first);
         return transaction;
+    }
+
+    /// <summary>Lets clients of node 1 wait for the write lock. Each pauses for a tenth of a second when it has got the lock.</summary>
+    /// <returns>A task that completes when all have committed.</returns>
+    private static async Task<Task> QueueIncrementsAsync(ScenarioCluster cluster, int count)
+    {
+        var clients = Enumerable.Range(0, count).Select(_ => IncrementAsync()).ToList();
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == count, "they wait for the lock");
+        return Task.WhenAll(clients);
+
+        async Task IncrementAsync()
+        {
+            using var transaction = cluster[1].Transactions.Open(_immediate, out _)!;
+            (await transaction.BeginAsync(_limit, default)).Should().BeNull();
+            await Task.Delay(TimeSpan.FromSeconds(0.1), cluster.Time);
+            await RunAsync(transaction, Increment);
+            (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
+        }
     }
 
     private static async Task<StatementResult> RunAsync(Transaction transaction, string sql)

@@ -97,6 +97,9 @@ internal sealed class LeaderTransaction(Guid id, NodeId origin, TransactionStart
     /// <summary>The number of the last request.</summary>
     public int Number { get; set; }
 
+    /// <summary>The timestamp of the leader's last response.</summary>
+    public long AnsweredAt { get; set; }
+
     /// <summary>From when its client counts as idle.</summary>
     public Deadline IdleAt { get; set; }
 

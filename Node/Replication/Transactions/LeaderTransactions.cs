@@ -163,7 +163,7 @@ internal sealed class LeaderTransactions(
 
             // A lane may also give up its entry without a step for that, for example before a repair.
             _all.Values.Where(t => t.Stage is Withheld).ToList().ForEach(AnswerIfDecided);
-            foreach (var transaction in _all.Values.Where(t => t.Stage is not (Proposed or Executing)).ToList())
+            foreach (var transaction in _all.Values.ToList().Where(t => t.Stage is not (Proposed or Executing or Ended)))
             {
                 ExpireIfDue(transaction);
             }
@@ -719,6 +719,7 @@ internal sealed class LeaderTransactions(
             runtime.Time.DeadlineAfter(limits.Idle),
             runtime.Time.DeadlineAfter(ConflictQueues.PauseMax)
         );
+        transaction.AnsweredAt = runtime.Time.GetTimestamp();
         if (transaction.Stage.Request is { Resumption: not null, Number: 1 })
         {
             instruments.TransactionResumed(hasSucceeded: !isOver);
@@ -774,10 +775,22 @@ internal sealed class LeaderTransactions(
 
         var wasRestarted = origin.Incarnation != 0 && origin.Incarnation != transaction.Incarnation;
 
-        // A node confirms no entries during a slow sync, or just after its start, but its transactions continue.
+        // A node confirms no entries during a slow sync, or just after its start, but its transactions continue. If all of them have
+        // been waiting for the lock, it has had no reason to send a request either, so it needs time to react to the grant.
         var isActive = _activeUntil.TryGetValue(transaction.Origin, out var until) && !until.HasPassed;
-        return wasRestarted || (origin.IsSilent && !isActive && IsAwaited(transaction));
+        var isOverdue = transaction.IsWaitingForClient && runtime.Time.GetElapsedTime(transaction.AnsweredAt) >= origin.SilenceMax;
+        return wasRestarted || (origin.IsSilent && !isActive && isOverdue && IsAwaited(transaction));
     }
+
+    /// <summary>
+    /// Forgets the transactions that wait behind one whose node has failed, and come from the same node. Each of them would otherwise get
+    /// the lock and delay all writers again. It is as if their first requests had been lost: if the node returns, it repeats them.
+    /// </summary>
+    private void ForgetWaitersBehind(LeaderTransaction lost) =>
+        _byDatabase
+            .GetValueOrDefault(lost.Start.Database)
+            ?.Open.FindAll(t => t is { Content: null, Stage: Waiting { Request.Start: not null } } && t != lost && t.Origin == lost.Origin)
+            .ForEach(t => End(t, null));
 
     private void NoteActive(NodeId node) => _activeUntil[node] = runtime.Time.DeadlineAfter(limits.OriginSilenceMax / 2);
 
@@ -797,6 +810,7 @@ internal sealed class LeaderTransactions(
     {
         if (HasLostOrigin(transaction))
         {
+            ForgetWaitersBehind(transaction);
             Expire(
                 transaction,
                 new(
