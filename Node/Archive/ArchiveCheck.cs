@@ -6,13 +6,16 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Archive;
 
 /// <summary>
-/// Makes sure that a node's archive contains the same writes as the cluster's log, before the node adds to it. They differ if the nodes run
+/// Makes sure that the archive contains the same writes as the cluster's log, before a node adds to it. They differ if the nodes run
 /// on old copies of their directories, such as a restored disk snapshot or a clone of another cluster. The archive would then mix two
 /// histories, and a restore would get some rows of each. So the cluster begins a new timeline instead (ADR 57). Not thread safe.
 /// </summary>
 internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITimelineGuard guard)
 {
     private Guid? _checked;
+
+    // The segments of a timeline while this node has not reached all of them. With a new list each time, a lagging node never would.
+    private (Guid Timeline, List<ArchiveSegment> Segments)? _awaited;
 
     /// <summary>The cluster's timeline if the node may archive under it; otherwise null.</summary>
     public Timeline? Timeline => guard.Current is { } current && current.Id == _checked ? current : null;
@@ -28,33 +31,24 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
         }
 
         using var downloads = OpenDownloads(cancellationToken);
-        var segments = List(downloads, ArchiveSegment.NameStartOf(current.Id, node));
-        if (segments.MaxBy(segment => segment.Last) is not { } newest || await ContainsAsync(newest.Last) is var agrees && agrees == true)
+        var segments = _awaited?.Timeline == current.Id ? _awaited.Value.Segments : List(downloads, ArchiveSegment.NameStartOf(current.Id));
+        _awaited = null;
+
+        // The segments of other nodes count too. This node may have been stopped before it had archived any of the abandoned writes.
+        foreach (var ofNode in segments.GroupBy(segment => segment.Node).OrderBy(group => group.Key.Value))
         {
-            _checked = current.Id;
-            return;
+            switch (await ContainsAsync([.. ofNode], ofNode.Max(segment => segment.Last), downloads, cancellationToken))
+            {
+                case null:
+                    _awaited = (current.Id, segments);
+                    return;
+                case false:
+                    await BranchAsync(current, [.. ofNode], downloads, cancellationToken);
+                    return;
+            }
         }
 
-        if (agrees is null)
-        {
-            return;
-        }
-
-        // Once two logs differ, they never agree again, so a binary search finds their last common entry.
-        var (common, different) = (Math.Min(guard.BaseIndex, newest.Last.Value - 1), newest.Last.Value);
-        while (different - common > 1)
-        {
-            var middle = common + ((different - common) / 2);
-            (common, different) = await ContainsAsync(new(middle)) == true ? (middle, different) : (common, middle);
-        }
-
-        await guard.BranchAsync(current, common, newest.Location, cancellationToken);
-
-        // An entry that the archive lacks counts as different. That only makes the branch earlier than it had to be.
-        async Task<bool?> ContainsAsync(LogIndex index) =>
-            segments.Find(segment => segment.First.Previous <= index && index <= segment.Last) is { } segment
-                ? await guard.ContainsAsync(index.Value, LastWriteIn(segment, index, downloads), cancellationToken)
-                : false;
+        _checked = current.Id;
     }
 
     /// <summary>
@@ -71,6 +65,41 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
             _checked = null;
         }
     }
+
+    /// <summary>Begins a new timeline after the last entry that the log has in common with the segments of one node.</summary>
+    private async Task BranchAsync(
+        Timeline current,
+        List<ArchiveSegment> segments,
+        ArchiveDownloads downloads,
+        CancellationToken cancellationToken
+    )
+    {
+        // Once two logs differ, they never agree again, so a binary search finds their last common entry.
+        var newest = segments.MaxBy(segment => segment.Last)!;
+        var (common, different) = (Math.Min(guard.BaseIndex, newest.Last.Value - 1), newest.Last.Value);
+        while (different - common > 1)
+        {
+            var middle = common + ((different - common) / 2);
+            var isCommon = await ContainsAsync(segments, new(middle), downloads, cancellationToken) == true;
+            (common, different) = isCommon ? (middle, different) : (common, middle);
+        }
+
+        await guard.BranchAsync(current, common, newest.Location, cancellationToken);
+    }
+
+    /// <summary>
+    /// Whether the log has the same writes as some segments up to an entry; null if this node cannot tell yet. An entry that the segments
+    /// lack counts as different. That only makes the branch earlier than it had to be.
+    /// </summary>
+    private async Task<bool?> ContainsAsync(
+        List<ArchiveSegment> segments,
+        LogIndex index,
+        ArchiveDownloads downloads,
+        CancellationToken cancellationToken
+    ) =>
+        segments.Find(segment => segment.First.Previous <= index && index <= segment.Last) is { } segment
+            ? await guard.ContainsAsync(index.Value, LastWriteIn(segment, index, downloads), cancellationToken)
+            : false;
 
     /// <summary>Null if the segment cannot be used, for example without its key. That must not stop the archive for ever.</summary>
     private static long? LastWriteIn(ArchiveSegment segment, LogIndex index, ArchiveDownloads downloads)

@@ -52,7 +52,10 @@ internal sealed partial record ArchiveSegment(string Path, Guid TimelineId, Node
         );
 
     /// <summary>The start of the names of a node's files.</summary>
-    public static string NameStartOf(Guid timelineId, NodeId node) => $"{NameStart}{timelineId:n}-node{node}-";
+    public static string NameStartOf(Guid timelineId, NodeId node) => $"{NameStartOf(timelineId)}node{node}-";
+
+    /// <summary>The start of the names of all nodes' files.</summary>
+    public static string NameStartOf(Guid timelineId) => $"{NameStart}{timelineId:n}-";
 
     [GeneratedRegex(
         @"^distdb-log-(?<timeline>[0-9a-f]{32})-node(?<node>[0-9]{1,4})-(?<first>[0-9]{1,18})-(?<last>[0-9]{1,18})\.db$",

@@ -45,6 +45,36 @@ public sealed class ArchiveCheckTests : IDisposable
     }
 
     [Fact]
+    public async Task Node_that_has_archived_none_of_the_abandoned_writes_does_not_add_its_new_ones_to_them()
+    {
+        Archive(LogWith(0, value: 0), _timeline, node: 1);
+        Archive(LogWith(5, value: 1), _timeline, node: 0);
+        var guard = GuardOf(LogWith(9, value: 2));
+        var check = new ArchiveCheck(Options, new(1), guard);
+
+        await check.RunAsync(default);
+
+        check.Timeline.Should().BeNull();
+        guard.Current!.Branch!.LastIndex.Should().Be(CommonCount);
+    }
+
+    [Fact]
+    public async Task Node_that_always_lags_waits_only_for_the_segments_that_existed_at_its_start()
+    {
+        Archive(LogWith(2, value: 1), _timeline, node: 0);
+        var applied = CommonCount;
+        var check = new ArchiveCheck(Options, new(1), new FakeTimelineGuard(_timeline, (index, _) => index > applied ? null : true));
+        await check.RunAsync(default);
+        check.Timeline.Should().BeNull();
+
+        Archive(LogWith(5, value: 1), _timeline, node: 0);
+        applied += 2;
+        await check.RunAsync(default);
+
+        check.Timeline.Should().Be(_timeline);
+    }
+
+    [Fact]
     public async Task Node_that_is_only_behind_its_archive_waits_and_then_continues_it()
     {
         var log = LogWith(5, value: 1);
