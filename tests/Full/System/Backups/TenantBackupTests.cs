@@ -89,8 +89,19 @@ public sealed class TenantBackupTests : IAsyncLifetime
                 Gap = new(creation - 1, 0, ""),
             },
         ];
-        await File.WriteAllBytesAsync(path = Path.ChangeExtension(path, "changed"), (list with { Databases = databases }).ToBytes());
-        await File.WriteAllTextAsync(Path.Combine(Backups, databases[1].Object!.Name), "damaged");
+
+        // In the node's own folder, its next backup would store the damaged object again, and the restore would use that instead.
+        list = list with { Databases = databases };
+        foreach (var name in list.Contents.Select(content => content.Object.Name))
+        {
+            var copy = new FileInfo(Path.Combine(PathOf("copy"), name));
+            copy.Directory!.Create();
+            File.Copy(Path.Combine(Backups, name), copy.FullName, overwrite: true);
+        }
+
+        path = Path.Combine(PathOf("copy"), Path.GetFileName(path));
+        await File.WriteAllBytesAsync(path, list.ToBytes());
+        await File.WriteAllTextAsync(Path.Combine(PathOf("copy"), databases[1].Object!.Name), "damaged");
 
         var unchanged = await ToolAsync("restore", "--from", path, "--replace");
         unchanged

@@ -69,7 +69,11 @@ public sealed class ExtensionTests : IAsyncLifetime
         await cluster.WaitUntilReadyAsync();
 
         // Only copies of confirmed files count, and the INSERT can start a repair before the nodes' own first comparison.
-        await cluster.Master.VerifyAsync(repair: true);
+        // On a busy machine, a node can miss a comparison, or learn its result late.
+        await cluster.WaitUntilAsync("every node knows that its files are confirmed", async () =>
+            (await cluster.Master.VerifyAsync(repair: true)).IsOk
+            && cluster.Nodes.All(node => node.Log.Contains("3 of 3 nodes have identical data", StringComparison.Ordinal))
+        );
         foreach (var sql in (string[])["CREATE TABLE t (a)", "CREATE INDEX i ON t (steady(a))", "INSERT INTO t VALUES (steady())"])
         {
             (await cluster.Master.ExecAsync(sql)).Status.Should().Be(200);
@@ -79,7 +83,9 @@ public sealed class ExtensionTests : IAsyncLifetime
         await cluster.WaitUntilAsync("the node gives up", () =>
             cluster[2].Log.Contains("stopped repairing itself", StringComparison.Ordinal)
         );
-        (cluster[2].Log.Split("the copy is installed").Length - 1).Should().Be(4, "the copy after the lost vote does not count");
+        (cluster[2].Log.Split("the copy is installed").Length - 1)
+            .Should()
+            .Be(4, "the copy after the lost vote does not count\n{0}", cluster[2].Log);
         (await cluster[2].GetAsync("/status")).Text.Should().Contain("3 copies in a row were bad");
         (await cluster[2].IsReadyAsync()).Should().BeFalse();
         (await cluster[1].ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);
