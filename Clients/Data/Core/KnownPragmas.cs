@@ -40,10 +40,11 @@ internal static class KnownPragmas
     public const string DataVersion = "data_version";
     public const string TableList = "table_list";
     public const string Encoding = "encoding";
+    public const string SecureDelete = "secure_delete";
     public const string BusyTimeout = "busy_timeout";
     public const string WalCheckpoint = "wal_checkpoint";
 
-    /// <summary>Boolean settings that change the results of statements.</summary>
+    /// <summary>Boolean settings that change the results of statements, or that an application may rely on.</summary>
     private static readonly string[] _switches =
     [
         "case_sensitive_like",
@@ -53,6 +54,7 @@ internal static class KnownPragmas
         "ignore_check_constraints",
         "recursive_triggers",
         "reverse_unordered_selects",
+        SecureDelete,
         "short_column_names",
         "trusted_schema",
         "writable_schema",
@@ -90,7 +92,6 @@ internal static class KnownPragmas
             "page_size",
             // It applies only to a shared cache.
             "read_uncommitted",
-            "secure_delete",
             "soft_heap_limit",
             // Acknowledged writes are on the disks of a majority, which is more durable than any value of this setting.
             "synchronous",

@@ -428,8 +428,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             );
         }
 
-        // This comes from a view on pragma_database_list, and would return the file's path.
-        if (name == KnownPragmas.DatabaseList)
+        // These come from pragma_database_list, which would return the file's path, and from pragma_secure_delete, which would confirm a
+        // setting that does not cover the change feed and the log.
+        if (name is KnownPragmas.DatabaseList or KnownPragmas.SecureDelete)
         {
             return Ignore;
         }

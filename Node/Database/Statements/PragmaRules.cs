@@ -11,7 +11,7 @@ internal static class PragmaRules
     private const string NoEffect = $"PRAGMA {Encoding} = 'UTF-8'";
 
     /// <summary>The settings for which SQLite returns a row even if they are set.</summary>
-    private static readonly string[] _answering = ["hard_heap_limit", "max_page_count", "secure_delete", "soft_heap_limit", "threads"];
+    private static readonly string[] _answering = ["hard_heap_limit", "max_page_count", "soft_heap_limit", "threads"];
 
     /// <summary>The error if a setting for a transaction is changed outside of one.</summary>
     public static Failure SettingOutsideTransaction(Pragma pragma) =>
@@ -44,6 +44,14 @@ internal static class PragmaRules
                 + "command \"query\", or use a token with the role read."
         );
 
+    private static Failure WithoutSecureDelete { get; } =
+        new(
+            FailureCode.Forbidden,
+            "PRAGMA secure_delete cannot be turned on, because deleted values remain in the change feed, the query history, the "
+                + "replication log and backups. Nothing was changed. Remove the statement, and see \"Erase a value everywhere\" in "
+                + "docs/security.md."
+        );
+
     /// <summary>Decides what SQLite executes for a client's PRAGMA, except for settings of a transaction.</summary>
     /// <param name="connection">The connection that will compile it.</param>
     /// <param name="sql">Its text; replaced if SQLite must execute another statement.</param>
@@ -64,6 +72,10 @@ internal static class PragmaRules
                 // SQLite counts for each connection, and a client gets another one for each statement. The last entry is the same on all.
                 sql = $"SELECT {ReadValue(connection, "SELECT applied_index FROM _distdb_state")} AS {DataVersion}";
                 return null;
+            case PragmaUse.Read when pragma.Name == SecureDelete && !connection.Authorizer.IsInWrite:
+                // Nodes do overwrite deleted rows, but that alone does not erase a value, which is what applications want to know.
+                sql = $"SELECT 0 AS {SecureDelete}";
+                return pragma.Argument is null || IsInEffect(pragma, "0") ? null : WithoutSecureDelete;
             case PragmaUse.Read when pragma.Name == KnownPragmas.DatabaseList:
                 sql = SchemaListing.Databases;
                 return null;

@@ -34,7 +34,7 @@ public sealed class PragmaTests : IDisposable
     }
 
     [Theory]
-    [InlineData("PRAGMA secure_delete", "1")]
+    [InlineData("PRAGMA secure_delete", "0")]
     [InlineData("PRAGMA busy_timeout", "10000")]
     [InlineData("PRAGMA busy_timeout = 3", "10000")]
     [InlineData("PRAGMA journal_mode", "wal")]
@@ -50,7 +50,7 @@ public sealed class PragmaTests : IDisposable
     [InlineData("PRAGMA analysis_limit = 400", "0")]
     [InlineData("PRAGMA mmap_size = 134217728", "0")]
     [InlineData("PRAGMA temp_store = MEMORY", "0")]
-    [InlineData("PRAGMA secure_delete = off", "1")]
+    [InlineData("PRAGMA secure_delete = off", "0")]
     [InlineData("PRAGMA threads = 4", "0")]
     public void Pragmas_return_the_effective_value(string sql, string expected)
     {
@@ -99,6 +99,16 @@ public sealed class PragmaTests : IDisposable
     [InlineData("PRAGMA max_page_count = 100")]
     public void Settings_that_would_change_results_are_rejected(string sql) =>
         _db.Query(sql).Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Contain("cannot be set");
+
+    [Theory]
+    [InlineData("PRAGMA secure_delete = ON")]
+    [InlineData("PRAGMA main.secure_delete(1)")]
+    [InlineData("PRAGMA secure_delete = FAST")]
+    public void Secure_delete_is_not_confirmed_because_other_copies_of_a_value_remain(string sql)
+    {
+        _db.Query(sql).Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Contain("Erase a value everywhere");
+        _db.Rows("SELECT * FROM pragma_secure_delete").Rows.Should().BeEmpty();
+    }
 
     /// <summary>Many programs send these before they close a connection.</summary>
     [Theory]

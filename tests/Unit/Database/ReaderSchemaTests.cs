@@ -58,7 +58,7 @@ public sealed class ReaderSchemaTests : IDisposable
     [InlineData("PRAGMA foreign_keys = ON")]
     [InlineData("PRAGMA recursive_triggers = OFF")]
     [InlineData("PRAGMA encoding = 'UTF-8'")]
-    [InlineData("PRAGMA secure_delete = 1")]
+    [InlineData("PRAGMA threads = 1")]
     public void Pragma_works_again_after_other_statements(string pragma)
     {
         for (var i = 0; i < 3; i++)
