@@ -50,6 +50,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: the cluster's state contains its timeline, and the origins of databases that were restored or moved.</summary>
     public const int Timelines = Release06;
+
+    /// <summary>Gate: an entry can contain a <see cref="ChangePurge"/>.</summary>
+    public const int ChangePurges = Release06;
 }
 
 /// <summary>

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -33,6 +34,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     private readonly ProtocolUpgrade _protocol;
     private readonly MasterRole _masterRole;
     private readonly TableStatistics _statistics;
+    private readonly ChangeExpiry _changeExpiry;
 
     // Never disposed: it has no timer, and the host may stop the node after it has disposed it.
     private readonly CancellationTokenSource _stop = new();
@@ -115,6 +117,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _protocol = new(raft, applied, Writes, replica.Directory, time, logger);
         _masterRole = new(Id, options.Maintenance, raft, applied, Writes, logger);
         _statistics = new(options.Maintenance, options.RequestTimeout, databases, Position, Reads, Writes, time, logger);
+        _changeExpiry = new(options.Writes.ChangesAgeMax, options.RequestTimeout, databases, Changes, Writes, time, logger);
 
         // Whole databases
         TransferFolder = new(folder, logger);
@@ -294,6 +297,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _sqlite.Sweep(Readiness.IsReady);
         _masterRole.Sweep(Readiness.IsReady);
         _statistics.Sweep(Readiness.IsReady && Topology.Master == Id);
+        _changeExpiry.Sweep(
+            Readiness.IsReady && _replica.Raft.Leadership.IsLeader && _replica.Applied.Rules.Protocol >= ProtocolVersion.ChangePurges
+        );
         if (!_replica.State.IsDraining)
         {
             _readinessLog.Sweep();

@@ -52,6 +52,12 @@ internal sealed record WriteOptions
     public long ChangesBytesMax { get; init; } = 16 << 20;
 
     /// <summary>
+    /// How long the change feed keeps a change. Without this limit, a database with few writes would keep deleted values for years. Default
+    /// 30 days, like the query history. The leader's value applies.
+    /// </summary>
+    public TimeSpan ChangesAgeMax { get; init; } = TimeSpan.FromDays(30);
+
+    /// <summary>
     /// Whether this node records its clients' queries in the query history. Each one is an additional small write. Default false.
     /// </summary>
     public bool RecordsReads { get; init; }
@@ -101,6 +107,15 @@ internal sealed record WriteOptions
                 SettingValues.Bytes(1 << 20, 1L << 40, zeroMeans: "no change feed"),
                 options => options.ChangesBytesMax,
                 (options, value) => options with { ChangesBytesMax = value },
+                isCommon: true
+            )
+            .Add(
+                "--changes-age",
+                SettingGroup.History,
+                "Maximum age of the changes in the change feed, such as 30d or 12h. The leader's setting applies.",
+                SettingValues.Duration(TimeSpan.FromSeconds(1), TimeSpan.FromDays(36500)),
+                options => options.ChangesAgeMax,
+                (options, value) => options with { ChangesAgeMax = value },
                 isCommon: true
             )
             .Add(

@@ -35,26 +35,30 @@ internal static class ChangesTool
         };
         var from = new Option<string?>("--from")
         {
-            Description = "Start after this event_id of an earlier change, or after the log index returned by a read [default: now]",
+            Description = "Continue from the event_id of the last line that you have processed, or from the index of a read [default: now]",
             HelpName = "position",
         };
+        var purge = new Option<bool>("--purge") { Description = "Delete all stored changes of the database instead; needs the role admin" };
         var connection = new ConnectionOptions();
         var command = new Command(
             "changes",
             """
             Print committed changes of a database as JSON lines, until Ctrl-C
 
+            After --from, the first lines can repeat changes of the same transaction, but none is missing.
             Exits with 1 if the next changes are no longer available, or if the database was dropped or replaced.
 
             Examples:
               distdb changes
               distdb changes --table orders --from 1234 | jq -c .values
+              distdb changes --database shop --purge
             """
         )
         {
             database,
             table,
             from,
+            purge,
         };
         connection.AddTo(command);
         command.SetTool(
@@ -66,7 +70,16 @@ internal static class ChangesTool
                     + Uri.EscapeDataString(parsed.GetValue(database)!)
                     + string.Concat(parsed.GetValue(table)!.Select(t => "&table=" + Uri.EscapeDataString(t)))
                     + (parsed.GetValue(from) is { } begin ? "&from=" + Uri.EscapeDataString(begin) : "");
-                return await new Follower(cluster, path, parsed.InvocationConfiguration).RunAsync(cancellation);
+                if (!parsed.GetValue(purge))
+                {
+                    return await new Follower(cluster, path, parsed.InvocationConfiguration).RunAsync(cancellation);
+                }
+
+                await cluster.SendAsync(node => cluster.Client.SendAsync(node, HttpMethod.Delete, path, cancellation), cancellation);
+                await parsed.InvocationConfiguration.Error.WriteLineAsync(
+                    $"distdb: purged the change feed of \"{parsed.GetValue(database)}\"."
+                );
+                return ExitCode.Success;
             }
         );
         return command;
@@ -141,7 +154,7 @@ internal static class ChangesTool
                     await streams.Error.WriteLineAsync($"distdb: showing changes after entry {root.GetProperty("index")}.");
                     break;
                 case "change":
-                    await streams.Output.WriteAsync(LinesOf(root, id));
+                    await streams.Output.WriteAsync(LinesOf(root, _lastId, id));
                     await streams.Output.FlushAsync();
                     break;
                 case "disconnected":
@@ -170,10 +183,14 @@ internal static class ChangesTool
             }
         }
 
-        private static string LinesOf(JsonElement entry, string? id)
+        /// <summary>
+        /// Returns a line for each change of an event. Only the last one has the event's id: a program that stops after an earlier line,
+        /// and continues from there, must get the remaining changes too.
+        /// </summary>
+        private static string LinesOf(JsonElement entry, string? previousId, string? id)
         {
-            var lines = new ArrayBufferWriter<byte>();
-            foreach (var change in entry.GetProperty("changes").EnumerateArray())
+            var (lines, changes) = (new ArrayBufferWriter<byte>(), entry.GetProperty("changes"));
+            foreach (var (position, change) in changes.EnumerateArray().Index())
             {
                 using (var json = new Utf8JsonWriter(lines, JsonOutput.Options(isPretty: false)))
                 {
@@ -184,7 +201,7 @@ internal static class ChangesTool
                         entry.GetProperty(field).WriteTo(json);
                     }
 
-                    json.WriteString("event_id", id);
+                    json.WriteString("event_id", position == changes.GetArrayLength() - 1 ? id : previousId);
                     foreach (var property in change.EnumerateObject())
                     {
                         property.WriteTo(json);

@@ -104,6 +104,68 @@ public sealed class ChangeFeedTests
             .Contain("--changes-bytes 0");
     }
 
+    [Scenario]
+    public async Task A_purge_deletes_the_changes_on_all_nodes_and_spares_clients_that_have_received_them()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        var told = new Told();
+        await InsertAsync(cluster, "old", 2);
+        await told.FollowAsync(cluster[0]);
+        await cluster.CrashAsync(2);
+
+        var purge = cluster[1].Writes.WriteAsync(ChangePurge.Create("main", long.MaxValue), TimeSpan.FromSeconds(30), null, default);
+        (await purge).Should().BeOfType<WriteResult.Done>();
+        await InsertAsync(cluster, "new", 1);
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+
+        await told.FollowAsync(cluster[2]);
+        told.Tokens.Should().Equal("old-0", "old-1", "new-0");
+        await RequireStoredAsync(cluster, "new-0");
+    }
+
+    [Scenario]
+    public async Task Changes_expire_without_a_further_write()
+    {
+        var options = ScenarioCluster.Options.Writes with { ChangesAgeMax = TimeSpan.FromSeconds(10) };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Writes = options });
+        await InsertAsync(cluster, "old", 2);
+        await Task.Delay(TimeSpan.FromSeconds(8), cluster.Time);
+        await InsertAsync(cluster, "new", 1);
+
+        await Task.Delay(TimeSpan.FromSeconds(8), cluster.Time);
+        await RequireStoredAsync(cluster, "new-0");
+        await Task.Delay(TimeSpan.FromSeconds(8), cluster.Time);
+        await RequireStoredAsync(cluster);
+    }
+
+    [ScenarioTheory]
+    [InlineData(true, "protocol of version 0.5")]
+    [InlineData(false, "purge_changes is not available")]
+    public async Task A_purge_is_refused_before_the_upgrade_and_as_the_SQL_of_a_client(bool isPostponed, string reason)
+    {
+        var options = ScenarioCluster.Options.Maintenance with { PostponesUpgrade = isPostponed };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Maintenance = options });
+        var purge = ChangePurge.Create("main", long.MaxValue) with { Client = isPostponed ? null : "127.0.0.1" };
+
+        var result = await cluster[1].Writes.WriteAsync(purge, TimeSpan.FromSeconds(30), null, default);
+
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain(reason);
+    }
+
+    /// <summary>Requires that the oldest changes are gone, and that every node has exactly these inserts left.</summary>
+    private static async Task RequireStoredAsync(ScenarioCluster cluster, params string[] tokens)
+    {
+        await cluster.CheckAsync();
+        foreach (var node in cluster.Running)
+        {
+            var gone = (await node.Changes.ReadChangesAsync("main", default, default)).Should().BeOfType<ChangesResult.Gone>().Subject;
+            var told = new Told(new(gone.Oldest));
+            await told.FollowAsync(node);
+            told.Tokens.Should().Equal(tokens);
+        }
+    }
+
     private static async Task InsertAsync(ScenarioCluster cluster, string prefix, int count)
     {
         for (var i = 0; i < count; i++)
@@ -113,9 +175,9 @@ public sealed class ChangeFeedTests
     }
 
     /// <summary>The changes received by a subscriber from all nodes.</summary>
-    private sealed class Told
+    private sealed class Told(ChangePosition from = default)
     {
-        private ChangePosition _position;
+        private ChangePosition _position = from;
 
         public List<string> Tokens { get; } = [];
 

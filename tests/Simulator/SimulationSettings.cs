@@ -69,7 +69,10 @@ internal sealed record SimulationSettings
                     ForwardedBytesMax = random.Pick(2000, 4 << 20),
                     BatchWritesMax = random.Pick(1, 3, 1024),
                     HistoryRowsMax = random.Pick(0, 20, 100_000),
-                    ChangesBytesMax = random.Pick(4096, 16 << 20, 16 << 20),
+                    ChangesBytesMax = random.Pick(4096, 16 << 20, 16 << 20) is var feedBytes ? feedBytes : 0,
+
+                    // Only small feeds expire, because the others must deliver every change.
+                    ChangesAgeMax = feedBytes == 4096 ? TimeSpan.FromSeconds(2) : TimeSpan.FromDays(30),
                     RecordsReads = random.Next(3) == 0,
                 },
                 Maintenance = new()

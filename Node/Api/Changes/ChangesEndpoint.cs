@@ -16,9 +16,9 @@ namespace DistDb.Node.Api.Changes;
 
 /// <summary>
 /// <c>GET /changes</c> streams the committed changes of a database as server-sent events, from this node's copy (docs/adr/0019). An idle
-/// stream costs only its connection; a slow client also some memory for changes.
+/// stream costs only its connection; a slow client also some memory for changes. <c>DELETE /changes</c> deletes the stored changes.
 /// </summary>
-internal static class ChangesEndpoint
+internal static partial class ChangesEndpoint
 {
     /// <summary>Interval of heartbeats. They also show whether the client is still connected.</summary>
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(15);
@@ -29,7 +29,48 @@ internal static class ChangesEndpoint
     /// <summary>How long to wait before the response begins, so that errors can still have their own status code.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
-    public static void Map(IEndpointRouteBuilder routes) => routes.MapGet("/changes", ServeAsync).Needs(TokenRole.Read);
+    public static void Map(IEndpointRouteBuilder routes)
+    {
+        routes.MapGet("/changes", ServeAsync).Needs(TokenRole.Read);
+        routes.MapDelete("/changes", PurgeAsync).Needs(TokenRole.Admin);
+    }
+
+    private static async Task<IResult> PurgeAsync(
+        HttpContext context,
+        WriteService writes,
+        DatabaseMoves moves,
+        RequestTimeouts timeouts,
+        ILoggerFactory loggers
+    )
+    {
+        var (request, access) = (ChangesRequest.Read(context.Request), ClientAccess.Of(context));
+        if (request is not { Tables.Count: 0, From: null, Database.Value: var database })
+        {
+            throw StrictJson.Bad("A purge deletes all changes of a database, so it takes neither \"table\" nor \"from\".");
+        }
+
+        access.Require(request.Database);
+        var token = access.BeginChange().Token ?? "none";
+
+        // The purge is the node's own write, so it would succeed on the file that a move has left behind.
+        var failure = await moves.FindRefusalAsync(database, passesFreeze: true, context.RequestAborted);
+        var purge = ChangePurge.Create(database, long.MaxValue);
+        failure ??= (
+            await writes.WriteAsync(purge, timeouts.Default, memory: null, context.RequestAborted) as WriteResult.NotDone
+        )?.Failure;
+        if (failure is not null)
+        {
+            const string Unknown = "The cluster did not confirm the purge in time. Send it again; this is safe.";
+            return Problem.ToResult(failure.Code == FailureCode.OutcomeUnknown ? failure with { Detail = Unknown } : failure);
+        }
+
+        var logger = loggers.CreateLogger(typeof(ChangesEndpoint).FullName!);
+        LogPurged(logger, database, token);
+        return Results.NoContent();
+    }
+
+    [LoggerMessage(EventId = 483, Level = LogLevel.Information, Message = "Purged the change feed of \"{Database}\"; client token: {By}.")]
+    private static partial void LogPurged(ILogger logger, string database, string by);
 
     private static async Task ServeAsync(
         HttpContext context,
@@ -275,7 +316,7 @@ internal static class ChangesEndpoint
             }
 
             _isInEntry = !isLast;
-            Write($"event: change\nid: {Id}\ndata: ");
+            Write("event: change\ndata: ");
             using var output = new JsonOutput(context) { Stopped = end };
             var json = output.Json;
             json.WriteStartObject();
@@ -293,7 +334,9 @@ internal static class ChangesEndpoint
             json.WriteEndArray();
             json.WriteEndObject();
             json.Flush();
-            Write("\n\n");
+
+            // The id comes last. A client that stores each id at once would otherwise skip the changes if the connection breaks in them.
+            Write($"\nid: {Id}\n\n");
             NoteSent();
         }
 

@@ -38,6 +38,7 @@ internal sealed class ChangeLog : IDisposable
     private readonly InternalStatement _readState;
     private readonly InternalStatement _setFloor;
     private readonly InternalStatement _findKept;
+    private readonly InternalStatement _findExpired;
     private readonly InternalStatement _drop;
     private readonly InternalStatement _renumber;
     private WireWriter _piece = new();
@@ -64,6 +65,9 @@ internal sealed class ChangeLog : IDisposable
         );
         _setFloor = connection.CreateInternal("UPDATE _distdb_changes_state SET floor = ?1");
         _findKept = connection.CreateInternal("SELECT id, sum FROM _distdb_changes WHERE is_last = 1 AND sum >= ?1 ORDER BY id LIMIT 1");
+        _findExpired = connection.CreateInternal(
+            "SELECT id, sum FROM _distdb_changes WHERE id < ?1 AND is_last = 1 AND time_ms <= ?2 ORDER BY id DESC LIMIT 1"
+        );
         _drop = connection.CreateInternal("DELETE FROM _distdb_changes WHERE id <= ?1");
         _renumber = connection.CreateInternal("UPDATE _distdb_changes SET id = id - ?1 + ?2 WHERE id >= ?1");
     }
@@ -159,9 +163,19 @@ internal sealed class ChangeLog : IDisposable
         HasChanges = true;
         if (_sum - _dropped > bytesMax)
         {
-            DropOldest(bytesMax);
+            DropThrough(_findKept.Bind(1, _sum - (bytesMax - (bytesMax / DroppedFraction))));
         }
     }
+
+    /// <summary>
+    /// Deletes the changes up to a time. Those of the open entry stay, because no client can have received them yet. The caller must not
+    /// roll this back without the whole entry.
+    /// </summary>
+    /// <param name="entry">The open entry.</param>
+    /// <param name="upToMs">The time, inclusive, in milliseconds since 1970 UTC.</param>
+    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
+    public void Purge(EntryContext entry, long upToMs) =>
+        DropThrough(_findExpired.Bind(1, new ChangePosition(entry.Index, 0).Key).Bind(2, upToMs));
 
     /// <summary>Discards all changes up to an entry that replaced the content.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -189,6 +203,7 @@ internal sealed class ChangeLog : IDisposable
         _readState.Dispose();
         _setFloor.Dispose();
         _findKept.Dispose();
+        _findExpired.Dispose();
         _drop.Dispose();
         _renumber.Dispose();
     }
@@ -203,12 +218,17 @@ internal sealed class ChangeLog : IDisposable
         HasChanges = true;
     }
 
-    private void DropOldest(long bytesMax)
+    /// <summary>Deletes the oldest changes.</summary>
+    /// <param name="findLast">Returns the id and the sum of the last piece to delete, or no row.</param>
+    private void DropThrough(InternalStatement findLast)
     {
-        var kept = bytesMax - (bytesMax / DroppedFraction);
-        _ = _findKept.Bind(1, _sum - kept).Step();
-        var (id, sum) = (_findKept.Integer(0), _findKept.Integer(1));
-        _findKept.Reset();
+        var (id, sum) = findLast.Step() ? (findLast.Integer(0), findLast.Integer(1)) : default;
+        findLast.Reset();
+        if (id == 0)
+        {
+            return;
+        }
+
         _drop.Bind(1, id).Run();
         if (sum == _sum)
         {

@@ -90,7 +90,7 @@ internal sealed class DatabaseWriter : IDisposable
         _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
         _statements = new(connection, _cache, _schema, _changes, _compactor, options, foreignKeys);
         _steps = new(connection, _transaction, _statements);
-        _writes = new(connection, _transaction, _savepoint, Cluster is null ? null : new(Cluster), _statements, _size);
+        _writes = new(connection, _transaction, _savepoint, Cluster is null ? null : new(Cluster), _statements, _size, _changeLog);
     }
 
     /// <summary>The path of the file.</summary>

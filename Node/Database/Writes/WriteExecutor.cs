@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Changes;
 using DistDb.Node.Database.Statements;
 
 namespace DistDb.Node.Database.Writes;
@@ -17,7 +18,8 @@ internal sealed class WriteExecutor(
     WriteSavepoint savepoint,
     OperationExecutor? operations,
     StatementExecutor statements,
-    SizeLimit size
+    SizeLimit size,
+    ChangeLog changeLog
 ) : IDisposable
 {
     private readonly IdempotencyStore _requests = new(connection);
@@ -36,6 +38,15 @@ internal sealed class WriteExecutor(
         if (command.Offline is { IsEpochStart: true })
         {
             return StartEpoch(entry, command, ordinal);
+        }
+
+        if (ChangePurge.FindTimeMs(command) is { } upToMs)
+        {
+            return entry.Protocol >= ProtocolVersion.ChangePurges
+                ? PurgeChanges(entry, upToMs, ordinal)
+                : new WriteOutcome.Failed(
+                    new(FailureCode.Conflict, "The cluster still uses the protocol of version 0.5. Nothing was purged; finish the upgrade.")
+                );
         }
 
         if (command.Offline is { } offline && (rights.IsTentative ? _receipts.IsDecided(offline) : !_receipts.Accepts(offline)))
@@ -96,6 +107,11 @@ internal sealed class WriteExecutor(
         if (command.Offline is { IsEpochStart: true })
         {
             return StartEpoch(entry, command, ordinal);
+        }
+
+        if (ChangePurge.FindTimeMs(command) is { } upToMs)
+        {
+            return PurgeChanges(entry, upToMs, ordinal);
         }
 
         try
@@ -188,6 +204,14 @@ internal sealed class WriteExecutor(
         _receipts.Store(epochStart, entry);
         savepoint.Release(entry);
         return new([_receipts.Read(epochStart.Offline!.Outbox).ToResult()], default);
+    }
+
+    private WriteOutcome.Succeeded PurgeChanges(EntryContext entry, long upToMs, int ordinal)
+    {
+        savepoint.Begin(ordinal);
+        changeLog.Purge(entry, upToMs);
+        savepoint.Release(entry);
+        return new([new(0, 0, null)], default);
     }
 
     /// <summary>The leader and the replicas share this path, so that they write the same. Only the leader may refuse the result.</summary>

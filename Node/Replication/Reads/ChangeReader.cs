@@ -127,8 +127,8 @@ internal sealed class ChangeReader(
                 : string.Create(
                     CultureInfo.InvariantCulture,
                     $"Some of the requested changes are no longer available: changes of \"{database}\" are kept "
-                        + $"from entry {oldest} on (--changes-bytes). Read the tables again, then continue from the index of "
-                        + $"that response (X-DistDb-Index)."
+                        + $"from entry {oldest} on (--changes-bytes, --changes-age, or a purge). Read the tables again, "
+                        + $"then continue from the index of that response (X-DistDb-Index)."
                 )
         );
 }

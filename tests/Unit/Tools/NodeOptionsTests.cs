@@ -66,6 +66,7 @@ public sealed class NodeOptionsTests : IDisposable
         [$"--at 7 --restore-from old.tar {Archive}"] = (s => s.Restore?.Target?.ToString(), "entry 7"),
         ["--timeline 5f1c07d2 --restore-from old.tar"] = (s => s.Restore?.Timeline, "5f1c07d2"),
         ["--history 90001"] = (s => s.Replication.Writes.HistoryRowsMax, 90_001),
+        ["--changes-age 12h"] = (s => s.Replication.Writes.ChangesAgeMax, TimeSpan.FromHours(12)),
         ["--history-age 20d"] = (s => s.Replication.Writes.HistoryAgeMax, TimeSpan.FromDays(20)),
         ["--log-reads"] = (s => s.Replication.Writes.RecordsReads, true),
         ["--changes-bytes 16000003"] = (s => s.Replication.Writes.ChangesBytesMax, 16_000_003),
@@ -173,6 +174,7 @@ public sealed class NodeOptionsTests : IDisposable
                 new Dictionary<string, string>
                 {
                     ["--max-database"] = "0",
+                    ["--changes-age"] = "30d",
                     ["--changes-bytes"] = "16777216",
                     ["--history"] = "100000",
                     ["--history-age"] = "12h",

@@ -65,6 +65,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("POST /outbox/discard", TokenRole.Write, "/outbox/discard?id=none", ""),
         ("GET /history", TokenRole.Read, "/history", null),
         ("GET /changes", TokenRole.Read, "/changes", null),
+        ("DELETE /changes", TokenRole.Admin, "/changes?table=none", null),
         ("GET /databases", TokenRole.Read, "/databases", null),
         ("GET /saved-queries", TokenRole.Read, "/saved-queries", null),
         ("PUT /saved-queries", TokenRole.Write, "/saved-queries", """{"name":"","query":"SELECT 1"}"""),

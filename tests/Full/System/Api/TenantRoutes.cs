@@ -59,6 +59,7 @@ internal static class TenantRoutes
         ["POST /outbox/discard"] = ("/outbox/discard?database=shop&all=true", ""),
         ["GET /history"] = ("/history", null),
         ["GET /changes"] = ("/changes?database=shop&from=0", null),
+        ["DELETE /changes"] = ("/changes?database=shop", null),
         ["GET /status"] = ("/status", null),
         ["GET /cluster"] = ("/cluster", null),
         ["GET /cluster/samples"] = ("/cluster/samples", null),

@@ -51,7 +51,80 @@ public sealed class ChangesToolTests : IAsyncLifetime
         Rows(tool).Should().HaveCount(3);
     }
 
+    [Fact]
+    public async Task No_change_is_skipped_after_any_line_and_a_purge_removes_deleted_values()
+    {
+        (await _cluster.Master.PostAsync("""{"command":"create_db","database":"x"}""")).IsOk.Should().BeTrue();
+        await ExecAsync("CREATE TABLE o (id INTEGER PRIMARY KEY)");
+        string[] options = ["--url", $"{_cluster.Master.Address}", "--database", "x"];
+        using var first = Start(options);
+        await _cluster.WaitUntilAsync("it follows", () => first.Errors.Contains("showing changes", StringComparison.Ordinal));
+        await ExecAsync("INSERT INTO o VALUES (1), (2), (3)");
+        await ExecAsync("INSERT INTO o VALUES (4)");
+        await _cluster.WaitUntilAsync("all rows are printed", () => Rows(first).Count == 4);
+        var lines = first.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var ids = Array.ConvertAll(lines, line => JsonElement.Parse(line).GetProperty("event_id").GetString()!);
+
+        foreach (var (line, repeatedFrom) in ((int, int)[])[(0, 0), (1, 0), (2, 3)])
+        {
+            using var next = Start([.. options, "--from", ids[line]]);
+            await _cluster.WaitUntilAsync("it has caught up", () => next.Output.Contains(lines[^1], StringComparison.Ordinal));
+            Rows(next).Should().Equal(Rows(first)[repeatedFrom..]);
+        }
+
+        using var purge = Start([.. options, "--purge"]);
+        (await purge.WaitForExitAsync(_timeout)).Should().Be(ExitCode.Success, purge.Errors);
+        (await _cluster.Master.GetAsync($"/changes?database=x&from={ids[0]}")).Code.Should().Be("changes_gone");
+        await ExecAsync("INSERT INTO o VALUES (5)");
+        await _cluster.WaitUntilAsync("a client that was up to date continues", () => Rows(first).Count == 5);
+    }
+
+    /// <summary>Follows "Erase a value everywhere" in docs/security.md.</summary>
+    [Fact]
+    public async Task Documented_steps_erase_a_value_from_the_files_of_all_nodes()
+    {
+        (await _cluster.Master.PostAsync("""{"command":"create_db","database":"x"}""")).IsOk.Should().BeTrue();
+        await ExecAsync("CREATE VIRTUAL TABLE docs USING fts5(a)");
+        await ExecAsync("INSERT INTO docs VALUES ('topsecret'), ('kept')");
+        await ExecAsync("DELETE FROM docs WHERE rowid = 1");
+        await ExecAsync("INSERT INTO docs(docs) VALUES ('optimize')");
+        using var purge = Start("--url", $"{_cluster.Master.Address}", "--database", "x", "--purge");
+        (await purge.WaitForExitAsync(_timeout)).Should().Be(ExitCode.Success, purge.Errors);
+
+        await RestartAllAsync("--history-age", "1s", "--log-tail", "1");
+        await _cluster.WaitUntilAsync("the history has expired", async () =>
+        {
+            await ExecAsync("DELETE FROM docs WHERE 0");
+            return await _cluster.Master.GetAsync("/history?contains=topsecret") is { IsOk: true } rows && !rows.Text.Contains("topsecret");
+        });
+        await _cluster.WriteBeyondLogTailAsync(3, _ => ExecAsync("DELETE FROM docs WHERE 0"));
+        await RestartAllAsync("--rebuild");
+
+        foreach (var node in _cluster.Nodes)
+        {
+            await node.StopAsync();
+            Directory.Delete(Path.Combine(node.Folder, "quarantine"), recursive: true);
+            var files = Directory
+                .GetFiles(node.Folder, "*", SearchOption.AllDirectories)
+                .Where(file => Path.GetFileName(file) != "ballast");
+            files.Where(file => File.ReadAllBytes(file).AsSpan().IndexOf("topsecret"u8) >= 0).Should().BeEmpty();
+        }
+
+        async Task RestartAllAsync(params string[] options)
+        {
+            foreach (var node in _cluster.Nodes)
+            {
+                await node.StopAsync();
+                node.Start(options);
+                await _cluster.WaitUntilReadyAsync();
+                await _cluster.WaitForMembersAsync("0 1 2");
+            }
+        }
+    }
+
     [Theory]
+    [InlineData("--purge", "--table=a", "neither")]
+    [InlineData("--purge", "--database=nosuch", "nosuch")]
     [InlineData("--from", "nowhere", "from")]
     [InlineData("--database", "nosuch", "nosuch")]
     [InlineData("--from", "999999", "999999")]
