@@ -52,7 +52,14 @@ internal static class StartupHook
     {
         try
         {
-            var bridge = new BridgeContext(sqlite).LoadFromAssemblyName(new("DistDb.Sqlite"));
+            var context = new BridgeContext(sqlite);
+            if (context.IsCollectible)
+            {
+                // This handler also keeps the context alive. Without a reference, it would be unloaded while the plugin still needs it.
+                AssemblyLoadContext.GetLoadContext(sqlite)!.Unloading += _ => context.Unload();
+            }
+
+            var bridge = context.LoadFromAssemblyName(new("DistDb.Sqlite"));
             bridge.GetType("DistDb.Sqlite.EnvironmentRoutes", throwOnError: true)!.GetMethod("Install")!.CreateDelegate<Action>()();
         }
         catch (Exception e)
@@ -68,8 +75,11 @@ internal static class StartupHook
         }
     }
 
-    /// <summary>Keeps DistDb's assemblies apart from the application's, and binds them to the application's SQLitePCLRaw.</summary>
-    private sealed class BridgeContext(Assembly sqlite) : AssemblyLoadContext("DistDb")
+    /// <summary>
+    /// Keeps DistDb's assemblies apart from the application's, and binds them to the application's SQLitePCLRaw. The runtime lets only a
+    /// collectible context refer to a plugin that can be unloaded.
+    /// </summary>
+    private sealed class BridgeContext(Assembly sqlite) : AssemblyLoadContext("DistDb", sqlite.IsCollectible)
     {
         private static readonly string _folder = Path.GetDirectoryName(typeof(StartupHook).Assembly.Location)!;
 

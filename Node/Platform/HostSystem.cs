@@ -50,7 +50,9 @@ internal abstract class HostSystem
     /// <exception cref="IOException">It failed.</exception>
     public abstract void Publish(string draft, string path);
 
-    /// <summary>Whether a file belongs to neither this user nor the administrator. On Unix, also if all users may change it.</summary>
+    /// <summary>
+    /// Whether a file or directory belongs to neither this user nor the administrator. On Unix, also if all users may change it.
+    /// </summary>
     /// <exception cref="IOException">It cannot be examined.</exception>
     /// <exception cref="UnauthorizedAccessException">It cannot be read.</exception>
     public abstract bool IsControlledByOthers(string path);

@@ -68,7 +68,11 @@ internal class Unix : HostSystem
     public override bool IsControlledByOthers(string path)
     {
         var target = File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName ?? path;
-        return IsForeign(OwnerOf(path)) || IsForeign(OwnerOf(target)) || new FileInfo(target).UnixFileMode.HasFlag(UnixFileMode.OtherWrite);
+        var mode = new FileInfo(target).UnixFileMode;
+
+        // In a directory with the sticky bit, such as /tmp, users can replace only their own files.
+        var isWritable = mode.HasFlag(UnixFileMode.OtherWrite) && !(mode.HasFlag(UnixFileMode.StickyBit) && Directory.Exists(target));
+        return isWritable || IsForeign(OwnerOf(path)) || IsForeign(OwnerOf(target));
 
         static bool IsForeign(uint owner) =>
             owner != 0 && owner != LibC.GetEffectiveUser() && $"{owner}" != Environment.GetEnvironmentVariable("SUDO_UID");

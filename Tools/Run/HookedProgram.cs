@@ -65,8 +65,8 @@ internal static class HookedProgram
     private static void SetVariables(IDictionary<string, string?> variables, IEnumerable<string> routes, string hook, string pending)
     {
         // The file .env can have the secrets of the cluster, or settings that the program reads with its own rules.
-        var earlier = variables.Keys.Where(name => name.StartsWith(HookVariables.Replicate, StringComparison.Ordinal));
-        earlier.Concat(EnvironmentFile.Loaded).ToList().ForEach(name => variables.Remove(name));
+        var withheld = variables.Keys.Where(name => name.StartsWith(HookVariables.Replicate, StringComparison.Ordinal) || IsSecret(name));
+        withheld.Concat(EnvironmentFile.Loaded).ToList().ForEach(name => variables.Remove(name));
         foreach (var (index, route) in routes.Index())
         {
             variables[$"{HookVariables.Replicate}_{index + 1}"] = route;
@@ -79,4 +79,11 @@ internal static class HookedProgram
         variables[HooksVariable] = string.Join(Path.PathSeparator, others.Append(hook));
         variables[HookVariables.Pending] = pending;
     }
+
+    /// <summary>
+    /// Whether a variable has one of DistDb's secrets or names its file, such as DISTDB_CLUSTER_SECRET, with which a program could create
+    /// an admin's token. The program gets its own token in its routes. Names with two underscores are the application's configuration.
+    /// </summary>
+    private static bool IsSecret(string name) =>
+        name.ToUpperInvariant().Split('_') is ["DISTDB", not "", ..] words && words.Any(word => word is "SECRET" or "TOKEN" or "KEY");
 }

@@ -4,6 +4,7 @@ using System.Data.Common;
 using System.Diagnostics;
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Node.Api.Admin;
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Tools.Client;
@@ -170,15 +171,33 @@ internal sealed class RunTool
                 using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                 var status = await cluster.SendAsync(node => cluster.Client.GetStatusAsync(node, cancellation), cancellation);
                 await cluster.LearnAsync(cancellation);
-                return status.ClusterId is { } id && id != Guid.Empty
-                    ? (cluster.Nodes, id)
-                    : throw new NodeFailure(cluster.Current, ErrorCodes.NotReady, "The nodes have not formed a cluster yet.");
+                if (status.ClusterId is not { } id || id == Guid.Empty)
+                {
+                    throw new NodeFailure(cluster.Current, ErrorCodes.NotReady, "The nodes have not formed a cluster yet.");
+                }
+
+                await WarnOfAdminAsync(cluster, error, cancellation);
+                return (cluster.Nodes, id);
             }
             catch (NodeFailure e) when (e.IsRetryable && Stopwatch.GetElapsedTime(started) < settings.Timeout)
             {
                 await (isFirst ? error.WriteLineAsync($"distdb: Waiting for the cluster. {e.Message}") : Task.CompletedTask);
                 await Task.Delay(_retryPause, cancellation);
             }
+        }
+    }
+
+    /// <summary>The token often comes from a file <c>.env</c> that was meant for the operator's tools.</summary>
+    private static async Task WarnOfAdminAsync(ClusterConnection cluster, TextWriter error, CancellationToken cancellation)
+    {
+        var access = await cluster.SendAsync(node => cluster.Client.GetAsync<AccessAnswer>(node, "/access", cancellation), cancellation);
+        if (access is { Token: { } name } && access.Role == TokenRoles.NameOf(TokenRole.Admin))
+        {
+            await error.WriteLineAsync(
+                $"distdb: Warning: the program gets the token \"{name}\" with the role admin, so it can manage the whole cluster. Only the "
+                    + "first start needs that, to create the database. For later starts, create a token with \"distdb token create NAME "
+                    + "--role schema --database DATABASE\", and pass it in DISTDB_TOKEN."
+            );
         }
     }
 }
