@@ -119,6 +119,9 @@ public sealed class DistDbConnection : DbConnection
     /// <inheritdoc cref="DistDbConnectionStringBuilder.Offline"/>
     internal bool IsOffline => _settings.Offline;
 
+    /// <summary>Whether statements that use <see cref="LocalTime"/> must fail.</summary>
+    internal bool RefusesLocalTime => !_settings.AcceptUtc && !LocalTime.IsUtc;
+
     /// <summary>The object from <see cref="BeginTransaction()"/>, or null. A transaction that SQL has begun has none.</summary>
     internal DistDbTransaction? Transaction { get; set; }
 
@@ -132,7 +135,8 @@ public sealed class DistDbConnection : DbConnection
     /// <summary>
     /// Opens the connection, unless it is open. The process's first connection to these servers contacts a node; further ones send nothing.
     /// </summary>
-    /// <exception cref="DistDbException">No node responded, or the token is not valid.</exception>
+    /// <exception cref="DistDbException">No node responded, the token is not valid, or the connection string has
+    /// <c>Foreign Keys=true</c> and the database has none.</exception>
     /// <exception cref="ArgumentException">The CA file cannot be read.</exception>
     public override async Task OpenAsync(CancellationToken cancellationToken)
     {
@@ -145,7 +149,29 @@ public sealed class DistDbConnection : DbConnection
         _cluster ??= _settings.Cluster;
         await _cluster.OpenAsync(TimeSpan.FromSeconds(ConnectionTimeout), cancellationToken).ConfigureAwait(false);
         _connectionString = _settings.TextWithoutToken;
+        if (_settings.MustConfirmForeignKeys)
+        {
+            await ConfirmForeignKeysAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         SetState(ConnectionState.Open);
+    }
+
+    /// <summary>Without this check, an application that asks for foreign keys would delete parents and keep their children.</summary>
+    private async Task ConfirmForeignKeysAsync(CancellationToken cancellation)
+    {
+        var check = new BoundStatement($"PRAGMA {Pragma.ForeignKeys} = ON", []);
+        var query = new Call(CallKind.Query, [check.ForCall()]) { Database = _settings.Database };
+        try
+        {
+            var route = new Route(_cluster!, _settings.Database, follows: !IsOffline);
+            await route.SendAsync(query, TimeSpan.FromSeconds(ConnectionTimeout), cancellation).ConfigureAwait(false);
+            _settings.MustConfirmForeignKeys = false;
+        }
+        catch (DistDbException e) when (e.Code == ErrorCodes.NoSuchDatabase)
+        {
+            // The application may be about to create it. The next connection checks again.
+        }
     }
 
     /// <inheritdoc cref="CloseAsync"/>

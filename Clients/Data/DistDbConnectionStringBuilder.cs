@@ -24,6 +24,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
     private const string OfflineKey = "Offline";
     private const string TrustedKey = "Trusted Servers";
     private const string DowngradeKey = "Allow Downgrade";
+    private const string UtcKey = "Accept UTC";
 
     private const int TimeoutDefault = 30;
 
@@ -40,6 +41,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         OfflineKey,
         TrustedKey,
         DowngradeKey,
+        UtcKey,
     ];
 
     private static readonly Dictionary<string, string> _names = new(StringComparer.OrdinalIgnoreCase)
@@ -64,6 +66,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         ["TrustedServers"] = TrustedKey,
         [DowngradeKey] = DowngradeKey,
         ["AllowDowngrade"] = DowngradeKey,
+        [UtcKey] = UtcKey,
+        ["AcceptUtc"] = UtcKey,
     };
 
     /// <summary>Creates a connection string with default values.</summary>
@@ -134,7 +138,10 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[ModeKey] = value.ToString();
     }
 
-    /// <summary>False begins like <c>PRAGMA foreign_keys = OFF</c>. Default: true, which enforces them if the database does.</summary>
+    /// <summary>
+    /// False begins like <c>PRAGMA foreign_keys = OFF</c>. With true, opening a connection fails if the database was created without
+    /// foreign keys. By default, they are enforced if the database has them.
+    /// </summary>
     public bool ForeignKeys
     {
         get => Text(ForeignKeysKey) is not { } text || bool.Parse(text);
@@ -171,6 +178,16 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         set => this[DowngradeKey] = value;
     }
 
+    /// <summary>
+    /// Whether SQL may use the modifiers <c>'localtime'</c> and <c>'utc'</c> although this process is not in UTC. They convert nothing,
+    /// because nodes use UTC, so by default such statements fail. That includes <c>DateTime.Now</c> in a query of EF Core. Default: false.
+    /// </summary>
+    public bool AcceptUtc
+    {
+        get => Text(UtcKey) is { } text && bool.Parse(text);
+        set => this[UtcKey] = value;
+    }
+
     /// <inheritdoc/>
     public override ICollection Keys => _keys;
 
@@ -197,6 +214,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 OfflineKey => Offline,
                 TrustedKey => TrustedServers!,
                 DowngradeKey => AllowDowngrade,
+                UtcKey => AcceptUtc,
                 _ => CommandTimeout,
             };
         set
@@ -232,6 +250,9 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
 
     /// <summary>The parsed addresses, each with a scheme and a host.</summary>
     internal Uri[] ServerAddresses => ReadServers(ServersKey, Servers);
+
+    /// <summary>Whether <see cref="ForeignKeys"/> is set to true, as opposed to being true by default.</summary>
+    internal bool DemandsForeignKeys => Text(ForeignKeysKey) is not null && ForeignKeys;
 
     /// <summary>The parsed <see cref="TrustedServers"/>.</summary>
     internal Uri[] TrustedAddresses => TrustedServers is { } text ? ReadServers(TrustedKey, text) : [];
@@ -277,7 +298,7 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
                 throw new ArgumentException($"The connection string's \"{ConsistencyKey}\" is \"{text}\"; use local, leased or strong.");
             case ModeKey when text.ToUpperInvariant() is not ("IMMEDIATE" or "CONCURRENT"):
                 throw new ArgumentException($"The connection string's \"{ModeKey}\" is \"{text}\"; use immediate or concurrent.");
-            case ForeignKeysKey or OfflineKey or DowngradeKey when !bool.TryParse(text, out _):
+            case ForeignKeysKey or OfflineKey or DowngradeKey or UtcKey when !bool.TryParse(text, out _):
                 throw new ArgumentException($"The connection string's \"{name}\" is \"{text}\"; use true or false.");
             case TimeoutKey when !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out _):
                 throw new ArgumentException(

@@ -11,7 +11,8 @@ internal sealed class ParsedConnectionString
         values.Validate();
         (Servers, Database, Token, Ca) = (values.ServerAddresses, values.Database, values.Token, values.Ca);
         (Consistency, CommandTimeout, TransactionMode) = (values.Consistency, values.CommandTimeout, values.TransactionMode);
-        (ForeignKeys, Offline) = (values.ForeignKeys, values.Offline);
+        (ForeignKeys, Offline, AcceptUtc) = (values.ForeignKeys, values.Offline, values.AcceptUtc);
+        MustConfirmForeignKeys = values.DemandsForeignKeys;
         TrustedServers = values.TrustedAddresses;
         values.Token = null;
         TextWithoutToken = Token is null ? text : values.ConnectionString;
@@ -43,6 +44,12 @@ internal sealed class ParsedConnectionString
 
     /// <inheritdoc cref="DistDbConnectionStringBuilder.ForeignKeys"/>
     public bool ForeignKeys { get; }
+
+    /// <summary>Whether it asks for foreign keys explicitly, and no connection has found yet that its database has them.</summary>
+    public bool MustConfirmForeignKeys { get; set; }
+
+    /// <inheritdoc cref="DistDbConnectionStringBuilder.AcceptUtc"/>
+    public bool AcceptUtc { get; }
 
     /// <inheritdoc cref="DistDbConnectionStringBuilder.Offline"/>
     public bool Offline { get; }

@@ -153,6 +153,11 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     public DistDbDataSource CreateDataSource(string database, bool offline)
     {
         var settings = new DistDbConnectionStringBuilder { Servers = Sender.Address, Database = database };
+        if (_options.Value.AcceptUtc)
+        {
+            settings.AcceptUtc = true;
+        }
+
         if (offline)
         {
             settings.Offline = true;
@@ -161,6 +166,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
         {
             settings.Consistency = consistency;
         }
+
         var cluster = Data.Cluster.Of(ParsedConnectionString.Of(settings.ConnectionString), new Sender(this));
         cluster.Transport = new LocalTransport(this, cluster.Current, cluster.Network);
         cluster.StartLocalNode = async cancellation =>

@@ -74,6 +74,9 @@ public sealed class DistDbOptions
     /// </summary>
     public Data.DistDbConsistency? Consistency { get; set; }
 
+    /// <inheritdoc cref="Data.DistDbConnectionStringBuilder.AcceptUtc"/>
+    public bool AcceptUtc { get; set; }
+
     /// <summary>Maximum size of the offline writes that wait on this node, in bytes. Default: 128 MiB.</summary>
     public long MaxOutboxBytes { get; set; } = new OfflineOptions().OutboxBytesMax;
 

@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Sqlite.Files;
 using SQLitePCL;
 using static SQLitePCL.raw;
 
@@ -158,7 +159,7 @@ internal sealed class Callbacks(Func<string, List<SqlValue[]>> query, Func<strin
     /// <summary>Calls the function in a local database. Nothing else shows whether an application has replaced EF's with its own.</summary>
     private static bool HasResultsOfEf(delegate_function_scalar function, object? state)
     {
-        _ = sqlite3_open(":memory:", out var database);
+        _ = sqlite3_open_v2(":memory:", out var database, SQLITE_OPEN_READWRITE | LocalDatabase.Unrouted, vfs: (string?)null);
         using (database)
         {
             _ = sqlite3_create_function(database, Regexp, 2, state, function);

@@ -68,6 +68,7 @@ public static class DistDbSqlite
         raw.FreezeProvider(false);
         raw.SetProvider(provider);
         raw.FreezeProvider();
+        OtherProviders.Watch();
         return provider;
     }
 

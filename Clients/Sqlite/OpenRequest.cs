@@ -17,6 +17,12 @@ internal sealed record OpenRequest(string FullPath, bool IsReadOnly, bool Create
     /// </summary>
     private static readonly string _suffix = $"{Path.DirectorySeparatorChar}(a DistDb database, not a file)";
 
+    /// <summary>Whether its URI has an encryption key.</summary>
+    public bool HasKey { get; private init; }
+
+    /// <summary>Whether a PRAGMA or a URI parameter sets an encryption key in SQLCipher, SQLite3MC or SEE.</summary>
+    public static bool IsKey(string? name) => name is "key" or "rekey" or "hexkey" or "hexrekey" or "textkey" or "textrekey";
+
     /// <summary>The result of <c>sqlite3_db_filename</c>.</summary>
     public string ReportedPath => FullPath + _suffix;
 
@@ -46,12 +52,13 @@ internal sealed record OpenRequest(string FullPath, bool IsReadOnly, bool Create
     /// <summary>Parses the arguments. Returns null for what is never replicated: memory, immutable files, and a node's own files.</summary>
     public static OpenRequest? Parse(string? name, int flags, string? vfs)
     {
-        string? mode = null;
+        var (mode, hasKey) = (default(string), false);
         if ((flags & SQLITE_OPEN_URI) != 0 && name?.StartsWith("file:", StringComparison.Ordinal) == true)
         {
             var parts = name["file:".Length..].Split('#')[0].Split('?', 2);
             var query = HttpUtility.ParseQueryString(parts.ElementAtOrDefault(1) ?? "");
             (name, mode, vfs) = (PathOfUri(parts[0]), query["mode"], query["vfs"] ?? vfs);
+            hasKey = query.AllKeys.Any(parameter => IsKey(parameter) && query[parameter] is not "");
             if (new Pragma(null, "immutable", query["immutable"]).IsOn)
             {
                 return null;
@@ -60,10 +67,10 @@ internal sealed record OpenRequest(string FullPath, bool IsReadOnly, bool Create
 
         if (
             name is null or "" or ":memory:"
-            || (flags & (SQLITE_OPEN_MEMORY | LocalDatabase.Unrouted)) != 0
+            || (flags & SQLITE_OPEN_MEMORY) != 0
             || mode == "memory"
             || vfs == "memdb"
-            || vfs?.StartsWith(NodeFiles.VfsPrefix, StringComparison.Ordinal) == true
+            || IsOfDistDb(flags, vfs)
         )
         {
             return null;
@@ -73,8 +80,15 @@ internal sealed record OpenRequest(string FullPath, bool IsReadOnly, bool Create
             Path.GetFullPath(name.EndsWith(_suffix, StringComparison.Ordinal) ? name[..^_suffix.Length] : name),
             IsReadOnly: (flags & SQLITE_OPEN_READWRITE) == 0 || mode == "ro",
             Creates: (flags & SQLITE_OPEN_CREATE) != 0 && mode is not ("ro" or "rw")
-        );
+        )
+        {
+            HasKey = hasKey,
+        };
     }
+
+    /// <summary>Whether this package or a node in this process opens the file, as opposed to the application.</summary>
+    public static bool IsOfDistDb(int flags, string? vfs) =>
+        (flags & LocalDatabase.Unrouted) != 0 || vfs?.StartsWith(NodeFiles.VfsPrefix, StringComparison.Ordinal) == true;
 
     private static string PathOfUri(string text)
     {

@@ -134,6 +134,11 @@ internal sealed class ReplicatedConnection
         var opened = new ReplicatedConnection(request, database, file);
         _ = opened.Call(() =>
         {
+            if (request.HasKey)
+            {
+                throw ResultCodes.Encrypted();
+            }
+
             file.Open(database, request.Creates);
             ThreadPoolGrowth.Wait(opened._connection.OpenAsync());
         });
@@ -490,6 +495,26 @@ internal sealed class ReplicatedConnection
         )
         {
             RequireWritable();
+        }
+
+        if (statement.Pragma is { Argument.Length: > 0 } pragma && OpenRequest.IsKey(pragma.Name))
+        {
+            throw ResultCodes.Encrypted();
+        }
+
+        // Not when the connection is opened, because applications turn foreign keys off only after that.
+        if (
+            !_file.HasForeignKeys
+            && !_connection.Session.Sql.WithoutForeignKeys
+            && (statement.ChangesRows || statement.FirstWord == "DROP")
+        )
+        {
+            throw ResultCodes.Unsupported(
+                $"This connection enforces foreign keys, but the database \"{_connection.Database}\" was created WITH foreign_keys = off, "
+                    + "so nothing would be checked or cascade. The statement was not executed. If the application does not need them, "
+                    + "add \"Foreign Keys=false\" to its connection string or to DistDb's. Otherwise see \"A database without foreign "
+                    + "keys\" in docs/clients/existing-applications.md."
+            );
         }
 
         _callbacks.Check(statement, hasWritten: !IsAutocommit && WriteCount > _writeCountAtBegin);

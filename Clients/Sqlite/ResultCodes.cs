@@ -16,6 +16,13 @@ internal static class ResultCodes
     /// <summary>Creates the error for something that works only with a file.</summary>
     public static DistDbException Unsupported(string message) => Create(ErrorCodes.Forbidden, message, SQLITE_ERROR);
 
+    /// <summary>Creates the error for an encryption key. Plain SQLite would ignore the key, and store plain text.</summary>
+    public static DistDbException Encrypted() =>
+        FileConflict(
+            "The application has set an encryption key for a replicated file, but DistDb's nodes do not encrypt their databases. The key "
+                + "was refused. Keep that file local, or remove the key and encrypt the nodes' disks."
+        );
+
     /// <summary>
     /// Creates the error for a file that does not belong to its database, and prints it. Libraries hide such errors: sqlite-net reports
     /// only the code of a failed open, and EF Core's <c>CanConnect</c> nothing.

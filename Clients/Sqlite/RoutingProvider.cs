@@ -715,9 +715,15 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
     /// <returns>The result code; null if the file is not replicated.</returns>
     private int? Open(utf8z filename, int flags, utf8z vfs, out nint db)
     {
-        var connection = OpenRequest.Parse(filename.utf8_to_string(), flags, vfs.utf8_to_string()) is { } request
+        var (name, vfsName) = (filename.utf8_to_string(), vfs.utf8_to_string());
+        var connection = OpenRequest.Parse(name, flags, vfsName) is { } request
             ? Volatile.Read(ref _routes).Select(route => route.Open(request)).FirstOrDefault(found => found is not null)
             : null;
+
+        if (connection is null && !OpenRequest.IsOfDistDb(flags, vfsName))
+        {
+            OtherProviders.RequireNone(name);
+        }
 
         // As in SQLite, the caller also gets a handle after a failure, to read the message.
         db = connection?.Handle ?? 0;

@@ -21,7 +21,8 @@ internal static class ToolSql
             throw new ToolException("The name of the database is empty. Nothing was done.", ExitCode.WrongUsage);
         }
 
-        var connection = new DistDbConnection("", provider)
+        // A script or a dump must have the same effect in every operator's time zone.
+        var connection = new DistDbConnection("Accept UTC=true", provider)
         {
             // Operators need their tools most when there is no majority.
             Consistency = DistDbConsistency.Local,

@@ -22,7 +22,7 @@ internal static class Program
             ["replay", ..] => ReplayProcess.Replay(args.AsSpan(1)),
             ["compare-getters", var file, var connection] => TimeZoneProcess.Compare(file, connection),
             ["blocked-pool", var connection] => BlockedThreadPoolTests.Run(connection),
-            ["application", .. var rest] => RunToolTests.RunApplication(rest),
+            ["application", .. var rest] => UnchangedApplication.Run(rest),
             ["local-time"] => LocalTimeTests.PrintHours(),
             ["simulate", "raft", .. var rest] => RaftSimulator.SimulateCommand.Run(rest),
             ["simulate", .. var rest] => Simulator.SimulateCommand.Run(rest),

@@ -6,8 +6,8 @@ namespace DistDb.Tests.Support;
 /// <summary>Prepares the test process. The runtime calls these methods before any other code of this assembly.</summary>
 internal static class TestEnvironment
 {
-    /// <summary>The variables that are meant for tests (docs/testing.md).</summary>
-    private static readonly string[] _kept = ["DISTDB_PORTABLE", "DISTDB_TEST_SEED"];
+    /// <summary>The variables that are meant for tests (docs/testing.md), and the one for a plugin under <c>distdb run</c>.</summary>
+    private static readonly string[] _kept = ["DISTDB_PORTABLE", "DISTDB_TEST_SEED", "DISTDB_REPLICATE_1"];
 
     /// <summary>
     /// Configures SQLite as the program does at its start. The allocator that enforces limits can only be installed before SQLite's first

@@ -30,6 +30,9 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
     /// <summary>Whether <see cref="Watch"/> has found a marker that was made for this path.</summary>
     public bool HasOwnMarker => FileRoute.PathComparer.Equals(_watch?.Found?.Path, Path);
 
+    /// <summary>Whether the database had foreign keys when the first connection was opened.</summary>
+    public bool HasForeignKeys { get; private set; } = true;
+
     private bool HasFile => new FileInfo(Path) is { Exists: true, Length: > 0 };
 
     /// <summary>Checks the file for a new connection. Only the first one sends requests.</summary>
@@ -158,6 +161,12 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
         if (problem is not null)
         {
             throw ResultCodes.FileConflict($"The marker {Path} {problem} delete the marker. Nothing was changed.");
+        }
+
+        if (state != DatabaseState.Missing)
+        {
+            database.RequireNoLocalTime();
+            HasForeignKeys = database.HasForeignKeys();
         }
 
         var watch = new MarkerWatch(Path, marker);

@@ -30,6 +30,9 @@ internal sealed class RemoteDatabase : IDisposable
     /// <summary>The addresses in the connection string.</summary>
     public string Servers => new DistDbConnectionStringBuilder(_connection.ConnectionString).Servers;
 
+    /// <summary>The application's consistency.</summary>
+    private DistDbConsistency OwnConsistency => new DistDbConnectionStringBuilder(_connection.ConnectionString).Consistency;
+
     public static RemoteDatabase Open(DistDbDataSource source)
     {
         var connection = source.CreateConnection();
@@ -42,8 +45,7 @@ internal sealed class RemoteDatabase : IDisposable
     /// that lags must not make the data seem gone, so that answer is confirmed.
     /// </summary>
     public DatabaseState ReadState() =>
-        ReadState(new DistDbConnectionStringBuilder(_connection.ConnectionString).Consistency) is var state
-        && (state == DatabaseState.HasContent || _connection.IsOffline)
+        ReadState(OwnConsistency) is var state && (state == DatabaseState.HasContent || _connection.IsOffline)
             ? state
             : ReadState(DistDbConsistency.Strong);
 
@@ -58,6 +60,30 @@ internal sealed class RemoteDatabase : IDisposable
         catch (DistDbException e) when (e.Code == ErrorCodes.NoSuchDatabase)
         {
             return null;
+        }
+    }
+
+    /// <summary>Whether it enforces foreign keys for connections that have not turned them off.</summary>
+    public bool HasForeignKeys() => Run($"SELECT * FROM pragma_{Pragma.ForeignKeys}", OwnConsistency) is not 0L;
+
+    /// <summary>Throws if a default, view or trigger uses <see cref="LocalTime"/>, and the application would get wrong times.</summary>
+    public void RequireNoLocalTime()
+    {
+        if (!_connection.RefusesLocalTime)
+        {
+            return;
+        }
+
+        _connection.Consistency = OwnConsistency;
+        using var command = _connection.CreateCommand();
+        command.CommandText = "SELECT type, name, sql FROM sqlite_master WHERE sql LIKE '%localtime%' OR sql LIKE '%utc%'";
+        using var rows = ThreadPoolGrowth.Wait(command.ExecuteReaderAsync());
+        while (ThreadPoolGrowth.Wait(rows.ReadAsync()))
+        {
+            if (LocalTime.IsUsedBy(rows.GetString(2), []))
+            {
+                throw ResultCodes.FileConflict(LocalTime.Refusal($"The {rows.GetString(0)} \"{rows.GetString(1)}\" of \"{Name}\"").Message);
+            }
         }
     }
 

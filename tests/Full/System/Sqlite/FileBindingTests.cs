@@ -22,6 +22,44 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
 
     public void Dispose() => _file.Dispose();
 
+    /// <summary>SQLCipher and SQLite3MC take these. e_sqlite3 ignores them, which would leave the data as plain text.</summary>
+    [Theory]
+    [InlineData("", "PRAGMA key = 'secret'")]
+    [InlineData("", "PRAGMA main.HexKey('00ff')")]
+    [InlineData("", "PRAGMA rekey = secret")]
+    [InlineData("?key=secret", Seed)]
+    public void Encryption_key_is_refused(string query, string sql)
+    {
+        _file.Run("PRAGMA key = ''");
+
+        FluentActions
+            .Invoking(() => Run($"file:{_file.Path}{query}", sql))
+            .Should()
+            .Throw<SqliteException>()
+            .WithMessage("*do not encrypt*");
+    }
+
+    [Fact]
+    public async Task Connection_that_expects_foreign_keys_cannot_write_to_a_database_without_them()
+    {
+        (await shared.Cluster.Master.ExecAsync($"CREATE DATABASE {_file.Database} WITH foreign_keys = off")).IsOk.Should().BeTrue();
+        await shared.Cluster.ConvergeAsync();
+        using (var without = Open(_file.Path, "Foreign Keys=False"))
+        {
+            without.Execute("CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)");
+            without.Execute("INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)");
+        }
+
+        _file.Invoking(file => file.Run("DELETE FROM p")).Should().Throw<SqliteException>().WithMessage("*WITH foreign_keys = off*");
+        _file.Run("SELECT count(*) FROM p").Should().Be(1);
+        await using var demanding = new DistDbConnection($"{_file.ConnectionString}Foreign Keys=true");
+        demanding.Invoking(connection => connection.Open()).Should().Throw<DistDbException>().WithMessage("*WITH foreign_keys = off*");
+
+        // The error's advice for an application that does not need them.
+        DistDbSqlite.Replicate(_file.Path, $"{_file.ConnectionString}Foreign Keys=false");
+        _file.Run("DELETE FROM p; SELECT count(*) FROM c").Should().Be(1);
+    }
+
     [Theory]
     [InlineData(Seed, "")]
     [InlineData($"PRAGMA journal_mode = WAL; {Seed}", "-wal")]

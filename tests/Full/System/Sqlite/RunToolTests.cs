@@ -1,6 +1,5 @@
 using DistDb.Tests.Support;
 using DistDb.Tools;
-using Microsoft.Data.Sqlite;
 
 namespace DistDb.Tests.System.Sqlite;
 
@@ -38,6 +37,25 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     }
 
     [Fact]
+    public async Task Documented_commands_give_a_database_its_foreign_keys_back()
+    {
+        const string Tables = "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)";
+        const string Rows = "PRAGMA foreign_keys = OFF; INSERT INTO p VALUES (1); INSERT INTO c VALUES (1)";
+        const string Delete = "'DELETE FROM p; SELECT count(*) FROM c'";
+        var run = $"distdb run --file ./a.db --database keyless -- {_application} a.db";
+        (await shared.Cluster.Master.ExecAsync("CREATE DATABASE keyless WITH foreign_keys = off")).IsOk.Should().BeTrue();
+        var refusal = await RunAsync(ExitCode.Failure, $"{run} '{Tables}; {Rows}' a.db {Delete}");
+        refusal.Should().Contain("A database without foreign keys");
+        var block = Markdown
+            .CodeBlocks("sh", Repository.Read("docs/clients/existing-applications.md"))
+            .Single(block => block.Contains("app-copy.db"));
+
+        await RunAsync(ExitCode.Success, block.Replace("localhost:8080", shared.Cluster[1].Address.Authority).Replace(" app", " keyless"));
+
+        (await RunAsync(ExitCode.Success, $"{run} {Delete}")).Should().Contain("a.db: 0");
+    }
+
+    [Fact]
     public async Task Instances_that_start_at_once_import_once_and_a_start_without_the_hook_fails()
     {
         ReplicatedFile.Run($"{_folder}/a.db", Seed);
@@ -71,7 +89,8 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
         ReplicatedFile.Run($"{_folder}/a.db", Seed);
         var run =
             $"distdb run --url {cluster.Master.Address} --ca '{authority.CaPath}' --file a.db --database a --file b.db --database b --";
-        await RunAsync(ExitCode.Success, $"DISTDB_TOKEN={GuardedCluster.Admin} {run} {_application} a.db '{Count}' b.db '{Seed}'");
+        await File.WriteAllTextAsync($"{_folder}/.env", $"DISTDB_TOKEN={GuardedCluster.Admin}");
+        (await RunAsync(ExitCode.Success, $"{run} {_application} a.db '{Count}' b.db '{Seed}'")).Should().Contain("with the role admin");
         var created = await cluster.Master.PostAsync("/tokens", """{"name":"app","role":"write","databases":["a","b"]}""");
         var token = created.Json.GetProperty("token").GetString();
         foreach (var node in cluster.Nodes)
@@ -94,6 +113,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
         File.Delete($"{_folder}/started");
 
         (await running).Should().Contain("b.db: 2").And.Contain("copy.db: 3").And.Contain("copy.db is a local file, and NOT replicated");
+        (await running).Should().NotContain("with the role admin");
     }
 
     [Fact]
@@ -141,6 +161,92 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
         output.Should().Contain("[--help @x  -- --url]").And.Contain("has not loaded DistDb, so its files are NOT replicated");
     }
 
+    [Fact]
+    public async Task Program_gets_no_secret_of_the_cluster_and_keeps_its_own_configuration()
+    {
+        var output = await RunAsync(
+            ExitCode.Failure,
+            """
+            export DISTDB_CLUSTER_SECRET=hidden DISTDB_BACKUP_KEY_FILE=hidden DISTDB_TO_TOKEN=hidden DISTDB__CLUSTER_SECRET=own
+            distdb run --file a.db --database a -- env
+            """
+        );
+
+        output.Should().NotContain("=hidden").And.Contain("DISTDB__CLUSTER_SECRET=own").And.NotContain("role admin");
+    }
+
+    [Fact]
+    public async Task No_other_user_can_replace_the_hook()
+    {
+        // The shell prints the permissions of the hook, and of its folders up to the test's.
+        const string Show = """
+            distdb run --file a.db --database a -- sh -c 'f=$DOTNET_STARTUP_HOOKS; echo "in $f"
+              while [ "$f" != "$PWD" ] && [ "$f" != / ]; do stat -c %a "$f"; f=$(dirname "$f"); done' || true
+            """;
+
+        (await RunAsync(ExitCode.Success, $"umask 0; export XDG_DATA_HOME=$PWD/new; {Show}"))
+            .Should()
+            .Contain($"in {_folder}/new/distdb/hook/")
+            .And.Contain("644\n700\n700\n700\n700\n");
+        (await RunAsync(ExitCode.Success, $"chmod 777 new/distdb; export XDG_DATA_HOME=$PWD/new; {Show}"))
+            .Should()
+            .NotContain($"in {_folder}/")
+            .And.Contain("644\n700\n");
+        (await RunAsync(ExitCode.Success, "umask 0; stat -c %a $(distdb run --extract image/hook) image/hook image"))
+            .Should()
+            .Contain("644\n755\n755");
+        (await RunAsync(ExitCode.Failure, "mkdir -m 777 open; distdb run --extract open")).Should().Contain("all users can change it");
+    }
+
+    /// <summary>SQLite3MC.PCLRaw.provider 2.4.0 encrypts the file if the program runs alone.</summary>
+    [Fact]
+    public async Task File_of_another_provider_is_never_written_as_plain_text()
+    {
+        var encrypt = $"{_application} --sqlite3mc secrets.db \"PRAGMA key = 'k'; {Seed}\"";
+        await RunAsync(ExitCode.Success, $"{encrypt}; test -s secrets.db; if grep -q SQLite secrets.db; then exit 1; fi; rm secrets.db");
+
+        var output = await RunAsync(ExitCode.Failure, $"distdb run --file a.db --database a -- {encrypt}");
+
+        output.Should().Contain("\"secrets.db\" was not opened, because the application has loaded SQLite3MC.PCLRaw.provider");
+        File.Exists($"{_folder}/secrets.db").Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task Plugin_that_can_be_unloaded_uses_the_cluster()
+    {
+        var output = await RunAsync(
+            ExitCode.Success,
+            $"distdb run --file ./a.db --database plugin -- {_application} --plugin a.db '{Seed}; {Count}'; grep marker a.db"
+        );
+
+        output.Should().Contain("a.db: 2");
+    }
+
+    [Fact]
+    public async Task Local_time_is_refused_outside_of_UTC_unless_a_keyword_accepts_UTC()
+    {
+        const string Run = "distdb run --file a.db --database zoned";
+        const string Default = "CREATE TABLE d (a DEFAULT (datetime(0, 'unixepoch', 'localtime')))";
+        const string Insert = "INSERT INTO d DEFAULT VALUES RETURNING a";
+        await RunAsync(ExitCode.Success, $"TZ=UTC {Run} -- {_application} --now a.db");
+
+        (await RunAsync(ExitCode.Failure, $"TZ=America/New_York {Run} -- {_application} --now a.db"))
+            .Should()
+            .Contain("The statement converts between UTC and local time")
+            .And.Contain("America/New_York");
+        (
+            await RunAsync(
+                ExitCode.Success,
+                $"TZ=Europe/London {Run} --keywords 'Accept UTC=true' -- {_application} a.db \"{Default}; {Insert}\""
+            )
+        )
+            .Should()
+            .Contain("a.db: 1970-01-01 00:00:00");
+        (await RunAsync(ExitCode.Failure, $"TZ=Europe/London {Run} -- {_application} a.db '{Insert}'"))
+            .Should()
+            .Contain("The table \"d\" of \"zoned\" converts");
+    }
+
     [Theory]
     [InlineData("--file a.db --database a", "Name either a program")]
     [InlineData("--file a.db -- true", "its own --database")]
@@ -151,23 +257,6 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     [InlineData("--file a.db --database a --keywords Token=x -- true", "its own option")]
     public async Task Wrong_usage_starts_nothing(string arguments, string message) =>
         (await RunAsync(ExitCode.WrongUsage, $"distdb run {arguments}")).Should().Contain(message);
-
-    /// <summary>The entry point of an application that knows nothing of DistDb.</summary>
-    /// <param name="arguments">Pairs of a file and its statements.</param>
-    internal static int RunApplication(string[] arguments)
-    {
-        try
-        {
-            SQLitePCL.raw.SetProvider(new SQLitePCL.SQLite3Provider_e_sqlite3());
-            arguments.Chunk(2).ToList().ForEach(pair => Console.WriteLine($"{pair[0]}: {ReplicatedFile.Run(pair[0], pair[1])}"));
-            return ExitCode.Success;
-        }
-        catch (SqliteException e)
-        {
-            Console.WriteLine(e.Message);
-            return ExitCode.Failure;
-        }
-    }
 
     private async Task<string> RunAsync(int expected, string script)
     {
