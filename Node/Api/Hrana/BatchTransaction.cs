@@ -16,20 +16,15 @@ internal sealed record BatchTransaction(IReadOnlyList<HranaStatement> Statements
         var chain = Enumerable
             .Range(first, steps.Count - first)
             .TakeWhile(i => steps[i].Statement.Fault is null && (i == first || IsOk(steps[i].Condition, i - 1)));
-        if (session.FindWholeTransaction(chain.Select(i => ShapeOf(steps[i]))) is not { } count)
+        if (session.FindWholeTransaction(chain.Select(i => steps[i].Shape)) is not { } count)
         {
             return null;
         }
 
         var commit = first + count + 1;
-        var hasRollback =
-            steps.ElementAtOrDefault(commit + 1) is { Condition: HranaCondition.Not { Condition: var condition } } next
-            && IsOk(condition, commit)
-            && ShapeOf(next).Control?.Verb == TransactionVerb.Rollback;
+        var hasRollback = steps.ElementAtOrDefault(commit + 1)?.RollsBackUnless(commit) == true;
         return new([.. steps.Skip(first + 1).Take(count).Select(step => step.Statement)], hasRollback);
     }
 
     private static bool IsOk(HranaCondition? condition, int step) => condition is HranaCondition.Ok ok && ok.Step == step;
-
-    private static StatementShape ShapeOf(HranaStep step) => new(step.Statement.Statement.Sql);
 }

@@ -179,7 +179,7 @@ internal static class HranaEndpoints
         var (context, body, _, request, _) = exchange;
         List<JsonElement> items = [.. HranaJson.Items(body, "requests")];
         var types = items.ConvertAll(i => HranaJson.Text(HranaJson.Member(i, "type"), "type"));
-        var lastStatement = types.Contains("close") ? types.FindLastIndex(t => t is "execute" or "batch" or "sequence") : -1;
+        var (lastStatement, closes) = (types.FindLastIndex(t => t is "execute" or "batch" or "sequence"), types.Contains("close"));
         var results = new ItemResult[items.Count];
         for (var i = 0; i < items.Count; i++)
         {
@@ -188,7 +188,8 @@ internal static class HranaEndpoints
                 RejectUnintendedClose(items[0], exchange.Stream);
             }
 
-            results[i] = await RunAsync(items[i], types[i], exchange, request.At(i) with { EndsStream = i == lastStatement });
+            var item = request.At(i) with { EndsStream = closes && i == lastStatement, HasLaterItems = i < lastStatement };
+            results[i] = await RunAsync(items[i], types[i], exchange, item);
         }
 
         var baton = await exchange.EndAsync();

@@ -37,6 +37,9 @@ internal sealed record HranaRequest(
     /// <summary>Whether the stream is closed after this request, which may be a batch or a sequence.</summary>
     public bool EndsStream { get; init; }
 
+    /// <summary>Whether a later item of the same pipeline executes statements.</summary>
+    public bool HasLaterItems { get; init; }
+
     /// <summary>Whether further statements of the same batch or sequence follow.</summary>
     public bool HasMore { get; init; }
 

@@ -1,3 +1,4 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Hrana;
@@ -9,7 +10,15 @@ internal sealed record HranaStatement(Statement Statement, bool WantRows, HranaF
 
 /// <summary>A step of a batch.</summary>
 /// <param name="Condition">The condition for executing it; null for always.</param>
-internal sealed record HranaStep(HranaCondition? Condition, HranaStatement Statement);
+internal sealed record HranaStep(HranaCondition? Condition, HranaStatement Statement)
+{
+    /// <summary>Parses the text of the statement.</summary>
+    public StatementShape Shape => new(Statement.Statement.Sql);
+
+    /// <summary>Whether this is a ROLLBACK that is executed exactly if an earlier step has failed or was skipped.</summary>
+    public bool RollsBackUnless(int step) =>
+        Condition == new HranaCondition.Not(new HranaCondition.Ok(step)) && Shape.Control?.Verb == TransactionVerb.Rollback;
+}
 
 /// <summary>The result of a step; both are null if it was skipped.</summary>
 internal readonly record struct HranaOutcome(StatementResult? Result, HranaFailure? Failure)

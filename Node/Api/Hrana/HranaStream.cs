@@ -63,12 +63,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     // The key for the commit of a transaction that has begun in the current request; otherwise null.
     private string? _commitKey;
 
-    // Whether a statement of that transaction has failed or was skipped, or its ROLLBACK has a condition. If it then commits nothing,
-    // another attempt still could.
+    // Whether a statement of that transaction has failed or was skipped. If it then commits nothing, another attempt still could.
     private bool _mayDiffer;
-
-    // Whether another attempt may be outside of the open transaction by now: its end was skipped, or its BEGIN has a condition.
-    private bool _mayBeOutside;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
@@ -105,10 +101,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <exception cref="RequestRejectedException">That is not possible now.</exception>
     public Task SettleAsync(HranaRequest request)
     {
-        if (Unused.IsTombstoneDue && _transaction is not null && (_commitKey is not null || _mayBeOutside))
+        if (Unused.IsTombstoneDue && _transaction is { Options.Mode: not TransactionMode.ReadOnly })
         {
-            // Its end was skipped, or its BEGIN has a condition. It may have the write lock, for which the tombstone would wait.
-            Lose(_ended, isReported: _mayDiffer);
+            // Its end was skipped after an error. It may have the write lock, for which the tombstone would wait.
+            Lose(_ended, isReported: true);
         }
 
         return Unused.EndAsync(request);
@@ -117,7 +113,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
-        (_commitKey, _mayBeOutside) = (null, false);
+        _commitKey = null;
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -236,6 +232,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     }
 
     /// <summary>Executes a statement.</summary>
+    /// <exception cref="HranaException">The request has a key, but cannot be repeated safely.</exception>
     public async Task<HranaOutcome> ExecuteAsync(HranaStatement statement, HranaRequest request)
     {
         if (statement.Fault is { } fault)
@@ -245,18 +242,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
-        var (key, keyOutside) = (KeyOf(shape, request), KeyOutside(shape, request));
+        var key = KeyOf(shape, request);
         if (_commitKey is not null && shape.Control is { Verb: TransactionVerb.Savepoint, Name: var name } && _session.IsOutermost(name!))
         {
-            // In an attempt that skips this savepoint, its RELEASE commits the transaction, which has begun with the same name.
-            _mayDiffer = _mayBeOutside = true;
+            throw RepeatableBatch.RefuseRepeatedSavepoint();
         }
 
         var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
-
-        // A BEGIN that has replaced a lost transaction needs its key itself.
-        NoteUnused(_mayBeOutside ? keyOutside : null, failure: null, request);
         if (failure is null)
         {
             return new HranaOutcome(result, null);
@@ -286,9 +279,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     }
 
     /// <summary>Executes the steps of a batch whose conditions are true.</summary>
+    /// <inheritdoc cref="ExecuteAsync(HranaStatement, HranaRequest)" path="/exception"/>
     public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(IReadOnlyList<HranaStep> steps, HranaRequest request)
     {
-        var outcomes = new List<HranaOutcome>();
+        RepeatableBatch.Require(steps, request);
+        var (outcomes, isOpen) = (new List<HranaOutcome>(), !IsAutocommit);
         while (outcomes.Count < steps.Count)
         {
             var step = steps[outcomes.Count];
@@ -304,16 +299,15 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             }
 
             var next = request.At(outcomes.Count) with { HasMore = outcomes.Count < steps.Count - 1 };
-            var (wasOpen, isOptional) = (!IsAutocommit, request.Key is not null && step.Condition is not null);
-
-            // An attempt that skips this rollback could commit the transaction.
-            _mayDiffer |= isOptional && TransactionControl.Parse(step.Statement.Statement.Sql)?.Verb == TransactionVerb.Rollback;
-            outcomes.Add(holds ? await ExecuteAsync(step.Statement, next) : default);
-            _mayBeOutside |= !wasOpen && !IsAutocommit && isOptional;
-            if (!holds && request.Key is not null)
+            if (holds)
             {
-                Skip(new(step.Statement.Statement.Sql), next, isOpen: !IsAutocommit);
-                _mayDiffer = true;
+                outcomes.Add(await ExecuteAsync(step.Statement, next));
+                isOpen = !IsAutocommit;
+            }
+            else
+            {
+                outcomes.Add(default);
+                Skip(step.Shape, next, ref isOpen);
             }
         }
 
@@ -321,8 +315,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     }
 
     /// <summary>Executes the statements of a text up to the first that fails.</summary>
+    /// <inheritdoc cref="ExecuteAsync(HranaStatement, HranaRequest)" path="/exception"/>
     public async Task<HranaFailure?> ExecuteSequenceAsync(string sql, HranaRequest request)
     {
+        RepeatableBatch.Require(sql, request);
+
         // One at a time, because a text can have millions of statements.
         using var statements = StatementSplitter.Split(sql).GetEnumerator();
         for (var (i, hasNext) = (0, statements.MoveNext()); hasNext; i++)
@@ -335,9 +332,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 // Another attempt may get past this statement. It then stops at the first write that has a tombstone.
                 for (var isOpen = !IsAutocommit; key is null && hasNext && request.Key is not null; hasNext = statements.MoveNext())
                 {
-                    var later = new StatementShape(statements.Current.Text);
-                    key = Skip(later, request.At(++i), isOpen);
-                    isOpen &= !EndsTransaction(later);
+                    key = Skip(new(statements.Current.Text), request.At(++i), ref isOpen);
                 }
 
                 return failure;
@@ -403,20 +398,13 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             _ => null,
         };
 
-    /// <summary>
-    /// The key that a statement of the open transaction has in an attempt that is outside of it; null if there is none. Without a
-    /// tombstone, that attempt would commit the statement alone, although this one rolls it back or commits it too.
-    /// </summary>
-    private string? KeyOutside(StatementShape statement, HranaRequest request) =>
-        _mayBeOutside && !IsAutocommit ? KeyOf(statement, request, isSkipped: true, isOpen: false) : null;
-
     /// <summary>Takes note of a statement that this attempt does not execute. Returns its key, or null.</summary>
-    /// <param name="isOpen">Whether a transaction is open before it.</param>
-    private string? Skip(StatementShape statement, HranaRequest request, bool isOpen)
+    /// <param name="isOpen">Whether the transaction is still open in an attempt that executes the statement.</param>
+    private string? Skip(StatementShape statement, HranaRequest request, ref bool isOpen)
     {
-        var key = KeyOf(statement, request, isSkipped: true, isOpen) ?? KeyOutside(statement, request);
+        var key = KeyOf(statement, request, isSkipped: true, isOpen);
         NoteUnused(key, failure: null, request);
-        _mayBeOutside |= isOpen && EndsTransaction(statement);
+        (_mayDiffer, isOpen) = (true, isOpen && !EndsTransaction(statement));
         return key;
     }
 
@@ -699,15 +687,17 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, refusal);
         }
 
+        // In an attempt that has not lost the previous transaction, this BEGIN fails, and the next COMMIT uses the previous key.
+        NoteUnused(_session.IsLost ? _commitKey : null, failure: null, request);
+
         // Also if it fails, because the transaction's COMMIT must then get a tombstone.
         var mayWrite = begin.Mode != TransactionMode.ReadOnly;
-        (_commitKey, _mayDiffer, _mayBeOutside) = (mayWrite ? request.StatementKey : null, false, false);
+        (_commitKey, _mayDiffer) = (mayWrite ? request.StatementKey : null, false);
         if (_commitKey is not null && await Unused.WriteTombstonesAsync(request) is { } unsettled)
         {
             return (null, unsettled);
         }
 
-        Unused.Begin(request.Access.Role >= TokenRole.Write ? _commitKey : null);
         var transaction = backend.OpenTransaction(
             new()
             {
@@ -768,8 +758,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 // A commit without writes uses no key.
                 NoteUnused(_mayDiffer ? key : null, failure: null, request);
                 break;
-            case (_, { } used):
-                Unused.Remove(used);
+            default:
                 _commitKey = null;
                 break;
         }

@@ -22,9 +22,6 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> w
 
     private readonly List<string> _keys = [];
 
-    // The key of the request's last transaction that may write, until that is committed with it.
-    private string? _begun;
-
     // Why this attempt executes no more writes: it cannot know which branch is the right one.
     private Failure? _halt;
 
@@ -54,29 +51,9 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> w
         }
     }
 
-    /// <summary>
-    /// A transaction begins. If it does not use its key, that gets a tombstone before any later write or tombstone: in another attempt, the
-    /// transaction may last longer, and include that write. A request that only reads still needs no tombstone.
-    /// </summary>
-    /// <param name="key">The key of its commit; null if it has none.</param>
-    public void Begin(string? key) => _begun = key ?? _begun;
-
-    /// <summary>A transaction was committed with its key.</summary>
-    public void Remove(string key)
-    {
-        _keys.Remove(key);
-        _begun = null;
-    }
-
     /// <summary>Sends the tombstones before a write or transaction. Returns null, or why that must not begin.</summary>
     public async ValueTask<Failure?> WriteTombstonesAsync(HranaRequest request)
     {
-        if (_begun is not null && _halt is null && !_keys.Contains(_begun))
-        {
-            _keys.Insert(0, _begun);
-        }
-
-        _begun = null;
         for (var i = 0; _rejection is null && i < _keys.Count; i++)
         {
             if (await writeTombstone(_keys[i], request) is WriteResult.NotDone { Failure: var failure })
@@ -103,7 +80,6 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> w
     /// <exception cref="RequestRejectedException">The errors in the response might not remain true.</exception>
     public async Task EndAsync(HranaRequest request)
     {
-        _begun = IsTombstoneDue ? _begun : null;
         _ = await WriteTombstonesAsync(request);
         var rejection = _rejection;
         (_halt, _rejection) = (null, null);

@@ -41,10 +41,10 @@ internal sealed class HranaClient(ProcessNode node, string database = "main")
         return answer.Json.GetProperty("results")[0];
     }
 
-    /// <summary>Sends a request that may be rejected as a whole. The baton stays the same.</summary>
-    public Task<Answer> PostAsync(object request)
+    /// <summary>Sends a pipeline, which may be rejected as a whole. The baton stays the same.</summary>
+    public Task<Answer> PostAsync(params object[] requests)
     {
-        var body = JsonSerializer.Serialize(new { baton = Baton, requests = (object[])[request] });
+        var body = JsonSerializer.Serialize(new { baton = Baton, requests });
         var message = new HttpRequestMessage(HttpMethod.Post, $"/db/{database}/v2/pipeline") { Content = new StringContent(body) };
         if (Key is not null)
         {

@@ -20,7 +20,10 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
 
     private static readonly HttpClient _unused = new();
 
-    /// <summary>TEST succeeds while the gate is open. A step with "?" runs only if it has, and one with "!" only if not.</summary>
+    /// <summary>
+    /// TEST succeeds while the gate is open. A step with "?" runs only if the step before it has succeeded, and one with "!" only if it has
+    /// not. <see cref="RepeatableBatch"/> accepts all of these.
+    /// </summary>
     private static readonly string[] _shapes =
     [
         "TEST;WRITE?",
@@ -28,12 +31,12 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
         "TEST;WRITE",
         "TEST;BEGIN;WRITE;COMMIT",
         "TEST;BEGIN?;WRITE?;COMMIT?",
-        "TEST;BEGIN?;WRITE;ROLLBACK",
+        "TEST;BEGIN?;WRITE?;ROLLBACK?",
         "BEGIN;TEST;WRITE?;COMMIT",
         "BEGIN;TEST;WRITE;COMMIT",
-        "BEGIN;WRITE;TEST;ROLLBACK!;COMMIT?",
-        "BEGIN;TEST;ROLLBACK?;WRITE;COMMIT",
-        "BEGIN;TEST;COMMIT?;WRITE;ROLLBACK",
+        "BEGIN;WRITE;TEST;COMMIT?;ROLLBACK!",
+        "BEGIN;TEST;ROLLBACK?;WRITE?",
+        "BEGIN;TEST;COMMIT?;WRITE?",
     ];
 
     private readonly string _database = cluster.Random.Pick(RandomCluster.Databases);
@@ -146,7 +149,6 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
     private async Task RepeatAfterAnswerAsync()
     {
         var (number, shape, isOpen) = (Cluster.NextNumber(), Random.Pick(_shapes), Random.Next(2) == 0);
-        var test = Array.IndexOf(shape.Split(';'), "TEST");
         var script = shape
             .Replace("TEST", Random.Pick("SELECT json(text) FROM gate", "UPDATE gate SET text = json(text)"))
             .Replace("WRITE", Insert(number, "repeated"));
@@ -154,16 +156,17 @@ internal sealed class RetryWorkload(RandomCluster cluster) : Workload(cluster)
         [
             .. script
                 .Split(';')
-                .Select(sql =>
-                    Step(
-                        sql[^1] switch
-                        {
-                            '?' => new HranaCondition.Ok(test),
-                            '!' => new HranaCondition.Error(test),
-                            _ => null,
-                        },
-                        sql.TrimEnd('?', '!')
-                    )
+                .Select(
+                    (sql, i) =>
+                        Step(
+                            sql[^1] switch
+                            {
+                                '?' => new HranaCondition.Ok(i - 1),
+                                '!' => new HranaCondition.Not(new HranaCondition.Ok(i - 1)),
+                                _ => null,
+                            },
+                            sql.TrimEnd('?', '!')
+                        )
                 ),
         ];
         Attempt attempt = steps.TrueForAll(step => step.Condition is null)

@@ -112,7 +112,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         [
             .. statements.Select((sql, i) => new { stmt = new { sql }, condition = i == 0 ? null : new { type = "ok", step = i - 1 } }),
             new { stmt = new { sql = "INSERT INTO t VALUES ('paid')" }, condition = new { type = "ok", step = last } },
-            new { stmt = new { sql = "ROLLBACK" }, condition = failed },
+            new { stmt = new { sql = last > 0 ? "ROLLBACK" : "SELECT 1" }, condition = failed },
             new { stmt = new { sql = "INSERT INTO t VALUES ('refused')" }, condition = failed },
         ];
         stream.Key = "key";
@@ -126,12 +126,10 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Theory]
-    [InlineData("missed_rollback", "ROLLBACK", "SELECT 1", "refused")]
-    [InlineData("missed_empty_commit", "SELECT 1", "SELECT 1", "refused")]
-    [InlineData("missed_commit", "SELECT 1", "INSERT INTO t VALUES ('other')", "other,refused")]
+    [InlineData("missed_empty_commit", "SELECT 1", "refused")]
+    [InlineData("missed_commit", "INSERT INTO t VALUES ('other')", "other,refused")]
     public async Task Statement_that_has_failed_in_a_transaction_with_a_key_is_not_committed_by_another_attempt(
         string database,
-        string afterError,
         string next,
         string rows
     )
@@ -144,7 +142,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         [
             new { stmt = new { sql = "BEGIN IMMEDIATE" } },
             new { stmt = new { sql = "INSERT INTO t (rowid, a) VALUES (0, 'done')" } },
-            new { stmt = new { sql = afterError }, condition = failed },
+            new { stmt = new { sql = "SELECT 1" }, condition = failed },
             new { stmt = new { sql = next } },
             new { stmt = new { sql = "COMMIT" }, condition = new { type = "not", cond = new { type = "is_autocommit" } } },
             new { stmt = new { sql = "INSERT INTO t VALUES ('refused')" }, condition = failed },
@@ -158,44 +156,74 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await other.ExecuteAsync("SELECT group_concat(a) FROM t")).Should().Be(rows);
     }
 
-    /// <summary>TEST succeeds in one of two attempts. A step with a question mark runs only if it has.</summary>
+    /// <summary>Each request is written as for <see cref="Pipeline"/>.</summary>
+    [Fact]
+    public async Task Request_with_a_key_is_refused_if_a_condition_can_move_the_bounds_of_its_transaction()
+    {
+        var stream = await OpenWithInputAsync("movable");
+        string[] requests =
+        [
+            "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;ROLLBACK",
+            "BEGIN IMMEDIATE;TEST;ROLLBACK?;WRITE;ROLLBACK",
+            "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;COMMIT",
+            "BEGIN TRANSACTION READONLY;TEST;COMMIT?;WRITE",
+            "BEGIN IMMEDIATE;TEST;ROLLBACK?;WRITE;COMMIT",
+            "BEGIN IMMEDIATE;WRITE;TEST;ROLLBACK?;COMMIT",
+            "BEGIN IMMEDIATE;WRITE;ROLLBACK!;COMMIT",
+            "SAVEPOINT a;TEST;SAVEPOINT a?;RELEASE a;WRITE;ROLLBACK",
+            "SAVEPOINT a;WRITE;TEST;SAVEPOINT a?;RELEASE a;ROLLBACK",
+            "SAVEPOINT a;WRITE;SAVEPOINT a;RELEASE a;RELEASE a",
+            "TEST;BEGIN IMMEDIATE?;WRITE;ROLLBACK",
+            "BEGIN;TEST?;COMMIT?;SELECT 1;WRITE?",
+            "BEGIN;TEST?;COMMIT?;BEGIN?;ROLLBACK!;WRITE",
+            "BEGIN;TEST?;COMMIT?|WRITE|ROLLBACK",
+            "script BEGIN;TEST;COMMIT|WRITE|ROLLBACK",
+        ];
+
+        foreach (var (number, request) in requests.Index())
+        {
+            stream.Key = $"key{number}";
+            (await stream.PostAsync(Pipeline(request))).Text.Should().Contain("A request with an Idempotency-Key cannot", request);
+        }
+
+        stream.Key = null;
+        (await stream.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+        (await stream.PostAsync(Pipeline(requests[0]))).IsOk.Should().BeTrue("a request without a key is never repeated");
+    }
+
+    /// <summary>
+    /// TEST succeeds in one of two attempts. <c>@libsql/client</c> 0.18.0 sends chains with a ROLLBACK. The Rust crate <c>libsql</c> also
+    /// sends any script as a chain.
+    /// </summary>
     [Theory]
-    [InlineData("skipped_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;ROLLBACK", false, "0")]
-    [InlineData("skipped_rollback", "BEGIN IMMEDIATE;TEST;ROLLBACK?;WRITE;ROLLBACK", false, "0")]
-    [InlineData("skipped_first_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;COMMIT", false, "1")]
-    [InlineData("skipped_read_only", "BEGIN TRANSACTION READONLY;TEST;COMMIT?;WRITE", false, "0")]
-    [InlineData("optional_rollback", "BEGIN IMMEDIATE;TEST;ROLLBACK?;WRITE;COMMIT", true, "1")]
-    [InlineData("optional_commit", "BEGIN IMMEDIATE;TEST;COMMIT?;WRITE;COMMIT", true, "1")]
-    [InlineData("optional_last_rollback", "BEGIN IMMEDIATE;WRITE;TEST;ROLLBACK?;COMMIT", true, "0")]
-    [InlineData("second_begin", "BEGIN IMMEDIATE;INSERT OR ROLLBACK INTO valid SELECT text FROM input;BEGIN;WRITE;COMMIT", false, "1")]
-    [InlineData("optional_savepoint", "SAVEPOINT a;TEST;SAVEPOINT a?;RELEASE a;WRITE;ROLLBACK", true, "0")]
-    [InlineData("optional_last_savepoint", "SAVEPOINT a;WRITE;TEST;SAVEPOINT a?;RELEASE a;ROLLBACK", true, "0")]
-    [InlineData("optional_begin", "TEST;BEGIN IMMEDIATE?;WRITE;ROLLBACK", true, "0")]
-    public async Task Attempt_whose_transaction_has_other_bounds_changes_nothing(
+    [InlineData("usual_chain", "PRAGMA foreign_keys = OFF;BEGIN;TEST?;WRITE?;COMMIT?;ROLLBACK!;PRAGMA foreign_keys = ON", 0, 1)]
+    [InlineData("after_usual_chain", "BEGIN;TEST?;WRITE?;COMMIT?;ROLLBACK!|WRITE", 1, 2)]
+    [InlineData("chain_with_probe", "BEGIN;TEST?;WRITE?;COMMIT?;SELECT 1", 0, 1)]
+    [InlineData("late_begin", "TEST;BEGIN?;WRITE?;COMMIT?", 0, 1)]
+    [InlineData("after_empty_commit", "BEGIN IMMEDIATE;TEST?;COMMIT?;WRITE?", 0, 1)]
+    [InlineData("after_rollback", "BEGIN IMMEDIATE;WRITE?;TEST?;ROLLBACK?;WRITE?", 0, 1)]
+    [InlineData("chain_of_savepoints", "SAVEPOINT a;WRITE?;SAVEPOINT b?;TEST?;RELEASE a?;WRITE?", 0, 2)]
+    [InlineData("second_begin", "BEGIN IMMEDIATE;INSERT OR ROLLBACK INTO valid SELECT text FROM input;BEGIN;WRITE;COMMIT", 1, 1)]
+    public async Task Attempt_that_gets_further_or_less_far_than_the_first_changes_nothing(
         string database,
-        string batch,
-        bool passesFirst,
-        string count
+        string request,
+        int rowsIfFailed,
+        int rowsIfPassed
     )
     {
-        var stream = await OpenAsync(database);
+        var stream = await OpenWithInputAsync(database);
         var other = new HranaClient(api.Cluster.Master, database);
-        await ExecuteAsync(other, "CREATE TABLE input AS SELECT '' AS text");
-        await ExecuteAsync(other, "CREATE TABLE valid(text CHECK (json_valid(text)))");
-        var passed = new { type = "ok", step = Array.IndexOf(batch.Split(';'), "TEST") };
-        var steps = batch
-            .Replace("TEST", "SELECT json(text) FROM input")
-            .Replace("WRITE", "INSERT INTO t VALUES (1)")
-            .Split(';')
-            .Select(sql => new { stmt = new { sql = sql.TrimEnd('?') }, condition = sql.EndsWith('?') ? passed : null });
-
-        foreach (var passes in new[] { passesFirst, !passesFirst })
+        foreach (var passesFirst in new[] { false, true })
         {
-            await ExecuteAsync(other, $"UPDATE input SET text = '{(passes ? "1" : "no JSON")}'");
-            (stream.Key, stream.Baton) = ("key", null);
-            await stream.PostAsync(new { type = "batch", batch = new { steps } });
+            await ExecuteAsync(other, "DELETE FROM t");
+            foreach (var passes in new[] { passesFirst, !passesFirst })
+            {
+                await ExecuteAsync(other, $"UPDATE input SET text = '{(passes ? "1" : "no JSON")}'");
+                (stream.Key, stream.Baton) = ($"key{passesFirst}", null);
+                await stream.PostAsync([.. Pipeline(request), new { type = "close" }]);
 
-            (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be(count);
+                (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be($"{(passesFirst ? rowsIfPassed : rowsIfFailed)}");
+            }
         }
     }
 
@@ -517,6 +545,41 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         {
             (await stream.ExecuteAsync(sql)).Should().BeEmpty(sql);
         }
+    }
+
+    /// <summary>
+    /// Creates batches and scripts, which are separated by "|". A step with "?" runs only if the step before it has succeeded, and one with
+    /// "!" only if it has not. TEST is a query that depends on the table <c>input</c>, and WRITE inserts a row into <c>t</c>.
+    /// </summary>
+    private static object[] Pipeline(string text)
+    {
+        var items = text.Replace("TEST", "SELECT json(text) FROM input").Replace("WRITE", "INSERT INTO t VALUES (1)").Split('|');
+        return Array.ConvertAll<string, object>(items, item =>
+            item.Split(' ', 2) is ["script", var sql]
+                ? new { type = "sequence", sql }
+                : new { type = "batch", batch = new { steps = item.Split(';').Select(Step) } }
+        );
+
+        static object Step(string sql, int position)
+        {
+            object passed = new { type = "ok", step = position - 1 };
+            var condition = sql[^1] switch
+            {
+                '?' => passed,
+                '!' => new { type = "not", cond = passed },
+                _ => null,
+            };
+            return new { stmt = new { sql = sql.TrimEnd('?', '!') }, condition };
+        }
+    }
+
+    /// <summary>Like <see cref="OpenAsync"/>, with the tables for <see cref="Pipeline"/>.</summary>
+    private async Task<HranaClient> OpenWithInputAsync(string database)
+    {
+        var stream = await OpenAsync(database);
+        string[] tables = ["CREATE TABLE input AS SELECT '1' AS text", "CREATE TABLE valid(text CHECK (json_valid(text)))"];
+        await ExecuteAsync(new(api.Cluster.Master, database), tables);
+        return stream;
     }
 
     /// <summary>Creates a database with the table <c>t</c>, and returns the stream that has created it.</summary>
