@@ -165,6 +165,33 @@ public sealed class CommitGroupTests
     }
 
     [Scenario]
+    public async Task Expired_transaction_of_a_libSQL_client_is_rolled_back_without_an_error_if_its_rows_were_committed()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        using var store = new StreamStore(cluster[1].Transactions.Limits);
+        using var memory = new MemoryBudget(1 << 20).Open();
+        using var stream = new HranaStream(cluster[1].CreateHranaBackend(), store, DatabaseName.Main, token: null, Baton.Initial);
+        var request = new HranaRequest(ClientAccess.Application, ClientAddress.Application, ShownToken: null, memory, default);
+        var first = await BeginAsync(cluster[1], _immediate, Insert("first"));
+        var begin = stream.ExecuteSequenceAsync($"BEGIN IMMEDIATE; {Count}", request);
+        await Task.Delay(TimeSpan.FromMilliseconds(5), cluster.Time);
+        var commit = first.CommitAsync(_limit, default);
+        (await begin).Should().BeNull();
+        stream.Suspend().IsTentative.Should().BeTrue();
+        Done(await commit);
+        var waiting = cluster.InsertAsync(2, "waiting");
+        while (stream.HasLiveTransaction)
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+        }
+
+        (await stream.ExecuteSequenceAsync("ROLLBACK", request)).Should().BeNull();
+
+        stream.IsAutocommit.Should().BeTrue();
+        await waiting;
+    }
+
+    [Scenario]
     public async Task Member_that_has_seen_nothing_does_not_depend_on_its_group()
     {
         await using var cluster = await ScenarioCluster.StartAsync();

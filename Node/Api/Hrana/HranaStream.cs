@@ -54,7 +54,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
 
-    // Whether the last transaction has seen uncommitted rows. If it is lost, perhaps with its node, they can no longer be confirmed.
+    // Whether the last transaction has seen uncommitted rows. Only that transaction can confirm them, so another node cannot.
     private bool _isTentative = baton.IsTentative;
 
     // Why the client's transaction was lost, if it was.
@@ -501,7 +501,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         HranaRequest request
     )
     {
-        NoticeLoss();
+        // A ROLLBACK needs the transaction even after it has ended, to find out whether the rows that it has seen were committed.
+        if (shape.Control?.Verb != TransactionVerb.Rollback)
+        {
+            NoticeLoss();
+        }
+
         if (!_session.IsLost && await FindRefusalAsync(shape, request) is { } refusal)
         {
             return (null, refusal);
