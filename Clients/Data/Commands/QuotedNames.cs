@@ -1,15 +1,15 @@
 using DistDb.Data.Core;
 
-namespace DistDb.Sqlite;
+namespace DistDb.Data;
 
 /// <summary>
 /// Nodes take an unknown name in double quotes for a text, as SQLite's default build does. Recent builds of <c>e_sqlite3</c> report an
 /// error instead, and their applications rely on it: <c>DELETE FROM t WHERE "Nmae" IS NOT NULL</c> would delete all rows. A name in
-/// backquotes is never a text, so their statements are sent with those (https://sqlite.org/quirks.html#dblquote).
+/// backquotes is never a text, so DistDb.Sqlite and migrations send backquotes instead (https://sqlite.org/quirks.html#dblquote).
 /// </summary>
 internal static class QuotedNames
 {
-    private static readonly Data.ParseCache<string> _strict = new(ReplaceQuotes);
+    private static readonly ParseCache<string> _strict = new(ReplaceQuotes);
 
     /// <summary>Returns a statement with backquotes instead of double quotes. It has the same length.</summary>
     public static string MakeStrict(string sql) => sql.Contains('"') ? _strict.Get(sql) : sql;
