@@ -26,6 +26,7 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     /// <returns>False if SQLite cannot check them, because a foreign key refers to no unique column.</returns>
     public async Task<bool> TryAcceptOrphansAsync(CancellationToken cancellation)
     {
+        _orphanCounts = [];
         try
         {
             _orphanCounts = await CountAsync(cancellation);
@@ -47,7 +48,7 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     /// <summary>Describes a table that has more rows without a parent than before; null if there is none.</summary>
     public async Task<string?> FindOrphanAsync(CancellationToken cancellation)
     {
-        foreach (var row in (await connection.QueryAsync(OrphansSql, cancellation)).Rows)
+        foreach (var row in await ListOrphansAsync(cancellation))
         {
             var oldCount = _orphanCounts.GetValueOrDefault((row[0].Text, row[1].Text));
             if (row[2].Integer > oldCount)
@@ -138,5 +139,18 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     }
 
     private async Task<Dictionary<(string Table, string Parent), long>> CountAsync(CancellationToken cancellation) =>
-        (await connection.QueryAsync(OrphansSql, cancellation)).Rows.ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
+        (await ListOrphansAsync(cancellation)).ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
+
+    private async Task<List<SqlValue[]>> ListOrphansAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            return (await connection.QueryAsync(OrphansSql, cancellation)).Rows;
+        }
+        catch (DistDbException e) when (e.Message.StartsWith("foreign key mismatch", StringComparison.Ordinal))
+        {
+            e.Advice = "The file cannot be checked for orphans. Begin it by creating a unique index on the parent's columns.";
+            throw;
+        }
+    }
 }

@@ -14,24 +14,17 @@ internal sealed class MigrationFile
     /// <param name="number">The number at the beginning of its name.</param>
     /// <param name="name">Its path within the folder.</param>
     /// <param name="text">Its content.</param>
-    /// <param name="isOfDrizzle">Whether its folder has Drizzle's journal.</param>
     /// <exception cref="ToolException">The file cannot run as one transaction.</exception>
-    public MigrationFile(long number, string name, string text, bool isOfDrizzle = false)
+    public MigrationFile(long number, string name, string text)
     {
         // Git changes line endings between systems. That must not count as a change of the file.
         var checksum = SHA256.HashData(Encoding.UTF8.GetBytes(text.Replace("\r\n", "\n", StringComparison.Ordinal)));
         Record = new(number, name, Convert.ToHexStringLower(checksum));
         int? begin = null;
-        var (expectsKeys, asksForKeys) = (true, false);
-
-        // These tools have foreign keys only if their address says so, which we do not know. Without them, no row is lost, and the checks
-        // refuse a file that needs them.
-        var mayLackKeys = MigrationSections.HasMarkers(text) || name.EndsWith(".up.sql", StringComparison.OrdinalIgnoreCase);
-        var defersKeys = false;
-        isOfDrizzle |= text.Contains(MigrationSections.Breakpoint, StringComparison.Ordinal);
+        var foreignKeys = ForeignKeySetting.Unspecified;
         foreach (var (sql, line) in MigrationSections.ReadUp(text, Refuse))
         {
-            var statement = MigrationStatement.WithUnambiguousNames(new(sql, []), isStrict: isOfDrizzle);
+            var statement = new BoundStatement(sql, []);
             switch (statement)
             {
                 // EF Core's scripts have several transactions, which become one.
@@ -42,31 +35,25 @@ internal sealed class MigrationFile
                     begin = null;
                     break;
                 case { Control: not null }:
-                    throw Refuse(line, "A file is one transaction, so it cannot use ROLLBACK or savepoints. Remove the statement.");
+                    throw Refuse(
+                        line,
+                        "A file is one transaction, so it cannot use ROLLBACK or savepoints. Remove them, and whatever they undo."
+                    );
                 case { Pragma: { Name: Pragma.ForeignKeys, Argument: not null, IsOn: true } }:
                     // Foreign keys stay off until the end of a transaction. A database without them would reject the statement.
-                    (expectsKeys, asksForKeys, mayLackKeys) = (true, true, false);
+                    foreignKeys = ForeignKeySetting.On;
                     break;
                 case var _ when ParameterNames.Find(sql).Count > 0:
                     throw Refuse(line, "The statement has a parameter. Write the value in its place.");
                 default:
-                    expectsKeys &= statement.Pragma is not { Name: Pragma.ForeignKeys, Argument: not null };
-                    TurnsForeignKeysOff |= !expectsKeys;
-                    defersKeys |= statement.Pragma is { Name: Pragma.DeferForeignKeys, IsOn: true };
-                    var next = new MigrationStatement(statement, line)
-                    {
-                        ExpectsForeignKeys = expectsKeys,
-                        AsksForForeignKeys = expectsKeys && asksForKeys,
-                    };
-
-                    // D1 cannot turn foreign keys off, so its rebuilds only defer them.
-                    if (!TurnsForeignKeysOff && (next.DroppedTable is null ? mayLackKeys && next.MayCascade : mayLackKeys || defersKeys))
-                    {
-                        TurnsForeignKeysOff = true;
-                        _statements.Insert(0, new(new($"PRAGMA {Pragma.ForeignKeys} = OFF", []), line));
-                    }
-
-                    _statements.Add(next);
+                    foreignKeys = statement.Pragma is { Name: Pragma.ForeignKeys, Argument: not null }
+                        ? ForeignKeySetting.Off
+                        : foreignKeys;
+                    _statements.AddRange(
+                        NameCheck
+                            .Prepare(statement)
+                            .Select(sent => new MigrationStatement(sent, line) { ForeignKeys = foreignKeys, Text = sql })
+                    );
                     AddReset(statement);
                     break;
             }
@@ -74,7 +61,12 @@ internal sealed class MigrationFile
 
         if (begin is { } open)
         {
-            throw Refuse(open, "This transaction has no COMMIT, so the file may be incomplete.");
+            throw Refuse(open, "This transaction has no COMMIT, so the file may be incomplete. If it is complete, add one.");
+        }
+
+        if (ImpliesForeignKeysOff(text))
+        {
+            _statements.Insert(0, new(new($"PRAGMA {Pragma.ForeignKeys} = OFF", [])) { ForeignKeys = ForeignKeySetting.Off });
         }
     }
 
@@ -90,9 +82,6 @@ internal sealed class MigrationFile
     /// </summary>
     public IReadOnlyList<MigrationStatement> Resets => _resets;
 
-    /// <summary>Whether it has <c>PRAGMA foreign_keys = OFF</c> or implies it, as the rebuild of a table needs.</summary>
-    public bool TurnsForeignKeysOff { get; }
-
     /// <summary>The statement that drops what <c>CREATE [TEMP] TABLE|VIEW [IF NOT EXISTS] [temp.]name</c> has created.</summary>
     private static string DropOf(string createTemporary)
     {
@@ -102,6 +91,24 @@ internal sealed class MigrationFile
         _ = tokens.TakeKeyword("IF") && tokens.SkipPast("EXISTS");
         var name = tokens.Take().Text;
         return $"DROP {type} IF EXISTS temp.{SqlName.Quote(tokens.TakeSymbol('.') ? tokens.Take().Text : name)}";
+    }
+
+    /// <summary>Whether the file was written to run without foreign keys, although it does not say so.</summary>
+    private bool ImpliesForeignKeysOff(string text)
+    {
+        // These tools have foreign keys only if their address says so, which we do not know. Without them, no row is lost, and the checks
+        // refuse a file that needs them.
+        var isOfSuchTool = MigrationSections.HasMarkers(text) || Record.Name.EndsWith(".up.sql", StringComparison.OrdinalIgnoreCase);
+        if (isOfSuchTool && _statements.Exists(s => s is { ForeignKeys: ForeignKeySetting.Unspecified, DependsOnForeignKeys: true }))
+        {
+            return true;
+        }
+
+        // D1 cannot turn foreign keys off, so its rebuilds only defer them.
+        return _statements
+            .TakeWhile(statement => statement.ForeignKeys != ForeignKeySetting.Off)
+            .SkipWhile(statement => statement.Statement.Pragma is not { Name: Pragma.DeferForeignKeys, IsOn: true })
+            .Any(statement => statement.DroppedTable is not null);
     }
 
     private void AddReset(BoundStatement statement)

@@ -42,10 +42,9 @@ internal sealed class MigrationFolder
         try
         {
             var journal = Path.Combine(path, JournalName);
-            var isOfDrizzle = File.Exists(journal);
             var entries = new DirectoryInfo(path).EnumerateFileSystemInfos().Where(entry => !entry.Name.StartsWith('.'));
-            var files = entries.Select(FindScript).OfType<string>().Select(name => ReadFile(path, name, isOfDrizzle)).ToList();
-            var times = isOfDrizzle ? ReadJournal(journal, files) : [];
+            var files = entries.Select(FindScript).OfType<string>().Select(name => ReadFile(path, name)).ToList();
+            var times = File.Exists(journal) ? ReadJournal(journal, files) : [];
             var folder = new MigrationFolder(files) { JournalTimes = times };
             return folder.Files.Count > 0
                 ? folder
@@ -66,7 +65,8 @@ internal sealed class MigrationFolder
             var expected = Files.ElementAtOrDefault(position)?.Record;
             if (!Files.Skip(position).Any(file => file.Record.Number == record.Number))
             {
-                return $"{record.Name} was applied, but is not in the folder. Put it back, or use the newest version of the folder.";
+                return $"{record.Name} was applied, but is not in the folder. Put it back, or use the newest version of the folder. "
+                    + "If you have squashed it into a later file, run the command once with --baseline and the number of that file.";
             }
 
             if (expected!.Number != record.Number)
@@ -76,7 +76,9 @@ internal sealed class MigrationFolder
 
             if (expected.Checksum != record.Checksum)
             {
-                return $"{expected.Name} has changed since it was applied. Restore it, and put the change into a new file.";
+                return $"{expected.Name} has changed since it was applied. Restore it, and put the change into a new file. If you had to "
+                    + FormattableString.Invariant($"correct it for other databases, run the command once with --baseline {record.Number}")
+                    + ", and --databases for only those that have applied it.";
             }
         }
 
@@ -139,7 +141,7 @@ internal sealed class MigrationFolder
         return times;
     }
 
-    private static MigrationFile ReadFile(string folder, string name, bool isOfDrizzle)
+    private static MigrationFile ReadFile(string folder, string name)
     {
         if (!long.TryParse(DigitsOf(name), CultureInfo.InvariantCulture, out var number))
         {
@@ -149,7 +151,7 @@ internal sealed class MigrationFolder
         try
         {
             using var reader = Utf8Text.Open(Path.Combine(folder, name));
-            return new(number, name, reader.ReadToEnd(), isOfDrizzle);
+            return new(number, name, reader.ReadToEnd());
         }
         catch (DecoderFallbackException)
         {

@@ -9,7 +9,7 @@ namespace DistDb.Tools.Migrate;
 /// Applies one file to a database, or rehearses several. If possible, that is one write, which needs one round trip, is executed once on
 /// each node, and survives a failover. An interactive transaction is needed in these cases:
 /// <list type="bullet">
-/// <item>A file turns foreign keys off, or drops a table. A write cannot depend on the result of the checks that these need.</item>
+/// <item>A statement needs checks of its foreign keys or of its names. A write cannot depend on the result of such a check.</item>
 /// <item>A rehearsal may lose rows, which it counts.</item>
 /// <item>There are too many statements for one request.</item>
 /// </list>
@@ -22,10 +22,7 @@ internal sealed class MigrationTransaction
     private readonly MatchingDatabases _databases;
     private readonly DatabaseAnswer _database;
     private readonly bool _isRehearsal;
-    private readonly List<Step> _steps = [];
-
-    // The file that has turned foreign keys off. Nothing turns them on again within a transaction.
-    private MigrationFile? _firstWithoutKeys;
+    private readonly List<MigrationStep> _steps = [];
 
     private MigrationTransaction(MatchingDatabases databases, DatabaseAnswer database, bool isRehearsal) =>
         (_databases, _database, _isRehearsal) = (databases, database, isRehearsal);
@@ -63,28 +60,19 @@ internal sealed class MigrationTransaction
             cancellation
         );
 
-    private static Execution Begin(DistDbConnection connection, IEnumerable<Step> steps) =>
-        Execution.Begin(connection, connection.Transaction, [.. steps.Select(step => step.Statement.Statement)], connection.DefaultTimeout);
-
-    /// <summary>Adds the place of the failed statement to an error. An error of the whole request belongs to the first file.</summary>
-    private static MigrationException Explain(DistDbException failure, List<Step> steps)
-    {
-        var step = failure.Statement is { } index ? steps.ElementAtOrDefault(index) : null;
-        return new($"{step?.Place ?? steps[0].File.Record.Name}: {failure.Message}", failure);
-    }
-
     private async Task<List<TableLoss>> RunAsync(MigrationFolder folder, int first, int count, CancellationToken cancellation)
     {
         foreach (var position in Enumerable.Range(first, count))
         {
             var file = folder.Files[position];
             var statements = MigrationTable.Add(folder, position).Select(record => new MigrationStatement(record)).Concat(file.Statements);
-            _steps.AddRange(statements.Concat(_isRehearsal ? [.. file.Resets, _checkDeferred] : []).Select(s => new Step(file, s)));
+            _steps.AddRange(
+                statements.Concat(_isRehearsal ? [.. file.Resets, _checkDeferred] : []).Select(s => new MigrationStep(file, s))
+            );
         }
 
         await using var connection = _databases.Open(_database.Name, DistDbConsistency.Strong);
-        var needsChecks =
-            _database.ForeignKeys && _steps.Exists(step => step.File.TurnsForeignKeysOff || step.Statement.DroppedTable is not null);
+        var needsChecks = _steps.Exists(step => CheckedExecution.IsNeededFor(step.Statement, _database));
         return !needsChecks && !CountsRows && await TryWriteAsync(connection, cancellation)
             ? []
             : await TransactAsync(connection, cancellation);
@@ -102,7 +90,7 @@ internal sealed class MigrationTransaction
             conditions.Checks.Add(BoundStatement.Nothing with { ExpectedRows = 0 });
         }
 
-        var execution = Begin(connection, _steps);
+        var execution = MigrationStep.Begin(connection, _steps);
         execution.Conditions = conditions;
         try
         {
@@ -111,7 +99,7 @@ internal sealed class MigrationTransaction
         }
         catch (DistDbException e)
         {
-            throw Explain(e, _steps);
+            throw MigrationStep.Explain(e, _steps);
         }
     }
 
@@ -124,9 +112,10 @@ internal sealed class MigrationTransaction
         try
         {
             var before = CountsRows ? await TableSizes.ReadAsync(connection, cancellation) : null;
+            var execution = new CheckedExecution(connection, _database, _isRehearsal);
             foreach (var steps in _steps.GroupBy(step => step.File))
             {
-                await RunFileAsync(connection, file = steps.Key, steps, cancellation);
+                await execution.RunFileAsync(file = steps.Key, steps, cancellation);
             }
 
             if (!_isRehearsal)
@@ -141,118 +130,5 @@ internal sealed class MigrationTransaction
         {
             throw new MigrationException($"{file.Record.Name}: {e.Message}", e);
         }
-    }
-
-    /// <summary>Sends a file's statements in as few requests as the checks between them allow.</summary>
-    private async Task RunFileAsync(
-        DistDbConnection connection,
-        MigrationFile file,
-        IEnumerable<Step> steps,
-        CancellationToken cancellation
-    )
-    {
-        // In a rehearsal, the check at the end also replaces the commit's check of deferred foreign keys.
-        var (keys, checksEnd) = (new ForeignKeyCheck(connection), _database.ForeignKeys && (file.TurnsForeignKeysOff || _isRehearsal));
-        checksEnd = checksEnd && (await keys.TryAcceptOrphansAsync(cancellation) || file.TurnsForeignKeysOff);
-        List<Step> unsent = [];
-        var hasTurnedOff = false;
-        foreach (var step in steps)
-        {
-            var statement = step.Statement;
-            hasTurnedOff |= statement is { Line: not null, ExpectsForeignKeys: false };
-            _firstWithoutKeys ??= hasTurnedOff && _database.ForeignKeys ? file : null;
-
-            // Drizzle writes its second rebuild after PRAGMA foreign_keys = ON, so a drop does not obey that.
-            var dropsWithKeys = _database.ForeignKeys && statement.DroppedTable is not null && !hasTurnedOff;
-            if (dropsWithKeys)
-            {
-                await SendAsync();
-                if (await keys.FindDependentAsync(statement.DroppedTable!, cancellation) is { } child)
-                {
-                    throw new MigrationException(
-                        $"{step.Place}: Dropping \"{statement.DroppedTable}\" would delete or change rows of \"{child}\". To rebuild "
-                            + "the table, begin the file with PRAGMA foreign_keys = OFF. To lose those rows, delete them first."
-                    );
-                }
-            }
-
-            // At the end of the file, it would be too late: a new row may have taken the key of a deleted one, with its children.
-            if (_firstWithoutKeys is not null && (dropsWithKeys || (statement.ExpectsForeignKeys && await MayCascadeAsync(statement))))
-            {
-                await SendAsync();
-                if (
-                    hasTurnedOff
-                    && statement is { AsksForForeignKeys: true, Statement.ChangesRows: true }
-                    && await keys.FindReplacedAsync(statement, cancellation) is { } kept
-                )
-                {
-                    throw new MigrationException(
-                        $"{step.Place}: This may replace the parents of rows of \"{kept}\", but foreign keys stay off until the end of "
-                            + "the file. Put it into a file that begins with PRAGMA foreign_keys = ON."
-                    );
-                }
-
-                await keys.ForgetMendedAsync(cancellation);
-                unsent.Add(step);
-                await RequireParentsAsync(step.Place);
-            }
-            else
-            {
-                unsent.Add(step);
-            }
-        }
-
-        await (checksEnd ? RequireParentsAsync(file.Record.Name) : SendAsync());
-
-        async Task SendAsync()
-        {
-            try
-            {
-                if (unsent.Count > 0)
-                {
-                    await Begin(connection, unsent).NextAsync(cancellation);
-                }
-            }
-            catch (DistDbException e)
-            {
-                throw Explain(e, unsent);
-            }
-
-            unsent.Clear();
-        }
-
-        async Task<bool> MayCascadeAsync(MigrationStatement statement)
-        {
-            if (statement is not { MayCascade: false, FilledTable: { } table })
-            {
-                return statement.MayCascade;
-            }
-
-            await SendAsync();
-            return await keys.HasSideEffectsAsync(table, cancellation);
-        }
-
-        async Task RequireParentsAsync(string place)
-        {
-            await SendAsync();
-            if (await keys.FindOrphanAsync(cancellation) is { } orphan)
-            {
-                var advice =
-                    _firstWithoutKeys is null ? ""
-                    : hasTurnedOff
-                        ? " Foreign keys stay off until the end of the file, so its later statements do not cascade. Put those that must "
-                            + "into a file that begins with PRAGMA foreign_keys = ON."
-                    : $" The rehearsal has no foreign keys after {_firstWithoutKeys.Record.Name}. If this file relies on "
-                        + "ON DELETE, ON UPDATE or deferred keys, apply the earlier files, and check again.";
-                throw new MigrationException($"{place}: {orphan}{advice}");
-            }
-        }
-    }
-
-    /// <summary>A statement, and the file for which it runs.</summary>
-    private sealed record Step(MigrationFile File, MigrationStatement Statement)
-    {
-        /// <summary>The file, with the line if the statement has one.</summary>
-        public string Place => Statement.Line is { } line ? FormattableString.Invariant($"{File.Record.Name}:{line}") : File.Record.Name;
     }
 }

@@ -80,15 +80,10 @@ public sealed class MigrationFolderTests : IDisposable
         FluentActions.Invoking(() => new MigrationFile(1, "a.sql", text)).Should().Throw<ToolException>().WithMessage(message);
 
     [Theory]
-    [InlineData(
-        false,
-        """INSERT INTO n(a, b) SELECT "a", "text" FROM t WHERE a = "b";""",
-        """INSERT INTO n(a, b) SELECT `a`, "text" FROM t WHERE a = "b";"""
-    )]
-    [InlineData(false, """INSERT INTO n(a) VALUES ("a");""", """INSERT INTO n(a) VALUES ("a");""")]
-    [InlineData(true, """UPDATE t SET a = "b" || '"c"';""", """UPDATE t SET a = `b` || '"c"';""")]
-    public void Double_quotes_stay_a_text_except_in_copies_and_for_Drizzle(bool isOfDrizzle, string text, string sent) =>
-        new MigrationFile(1, "a.sql", text, isOfDrizzle).Statements.Single().Statement.Sql.Should().Be(sent.TrimEnd(';'));
+    [InlineData("""INSERT INTO n(a) VALUES ("a")""", "INSERT INTO n(a) VALUES (`a`)")]
+    [InlineData("""UPDATE t SET a = "b" || '"c"'""", """UPDATE t SET a = `b` || '"c"'""")]
+    public void Double_quotes_always_mean_a_name(string text, string sent) =>
+        new MigrationFile(1, "a.sql", text).Statements.Single().Statement.Sql.Should().Be(sent);
 
     [Fact]
     public void A_missing_folder_and_invalid_text_are_refused()
