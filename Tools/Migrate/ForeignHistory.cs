@@ -44,8 +44,9 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
                 + (
                     Applied is [.., var last]
                         ? FormattableString.Invariant($"{last}.")
-                        : "and the number of the last file that it has applied."
-                );
+                        : "and the number of the last file that it has applied, or 0 if there is none."
+                )
+                + " Omit --check and --status for that run, which only records the files.";
 
     /// <summary>Reads the history of a database that has no table of ours; null if it has none.</summary>
     /// <exception cref="DistDbException">A query failed.</exception>

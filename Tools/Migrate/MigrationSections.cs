@@ -47,7 +47,10 @@ internal static partial class MigrationSections
                     "This statement is before the \"up\" section. Move it there."
                 ),
                 ("UP", _) => Section.Up,
-                ("DOWN", Section.None) => throw refuse(index + 1, "This \"down\" section follows no \"up\" section. Add that comment."),
+                ("DOWN", Section.None) => throw refuse(
+                    index + 1,
+                    "This \"down\" section follows no \"up\" section. Begin the file with the \"up\" comment."
+                ),
                 ("DOWN", _) => Section.Down,
                 ("" or "STATEMENTBEGIN" or "STATEMENTEND" or "NO TRANSACTION", _) or (_, Section.Down) => section,
                 _ => throw refuse(index + 1, "This annotation is not supported. Remove it, and write what it means as plain SQL."),
@@ -72,7 +75,8 @@ internal static partial class MigrationSections
         return section == Section.None && statements is [.., var last] && last.Line > suspect
             ? throw refuse(
                 suspect.Value,
-                "This comment seems to begin another tool's \"down\" section. Remove the section, or reword the comment."
+                "This comment seems to begin another tool's \"down\" section. If it does, remove that section, which would "
+                    + "otherwise be executed. If it does not, reword the comment."
             )
             : statements;
 
