@@ -12,7 +12,7 @@ internal static class StartupHook
     /// <summary>Child processes inherit the hook, also those without SQLite, such as the compiler. It does nothing in those.</summary>
     public static void Initialize()
     {
-        var own = FindInterface();
+        var own = FindInterface(AssemblyLoadContext.Default);
         AppDomain.CurrentDomain.AssemblyLoad += (_, e) => OnLoaded(e.LoadedAssembly);
         if (own is not null)
         {
@@ -20,11 +20,11 @@ internal static class StartupHook
         }
     }
 
-    private static Assembly? FindInterface()
+    private static Assembly? FindInterface(AssemblyLoadContext context)
     {
         try
         {
-            return AssemblyLoadContext.Default.LoadFromAssemblyName(new(Interface));
+            return context.LoadFromAssemblyName(new(Interface));
         }
         catch (FileNotFoundException)
         {
@@ -39,6 +39,10 @@ internal static class StartupHook
         {
             case Interface:
                 Install(assembly);
+                break;
+            case "SQLitePCLRaw.provider.e_sqlite3":
+                // Otherwise the runtime may load the interface while it creates the provider's type, which DistDb then cannot use.
+                FindInterface(AssemblyLoadContext.GetLoadContext(assembly)!);
                 break;
             case "System.Data.SQLite":
                 Console.Error.WriteLine(

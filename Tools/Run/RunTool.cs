@@ -82,7 +82,7 @@ internal sealed class RunTool
             switch (parsed.GetValue(_extract), words)
             {
                 case ({ Length: > 0 } folder, []):
-                    await console.Output.WriteLineAsync(HookFiles.Extract(folder));
+                    await console.Output.WriteLineAsync(HookFiles.Extract(folder, isPrivate: false));
                     return ExitCode.Success;
                 case (null, [[not '-', ..] name, .. var arguments]):
                     var path = ChildProcesses.FindProgram(name, Environment.CurrentDirectory)
