@@ -55,7 +55,7 @@ internal static class SqliteSource
 
         try
         {
-            using var from = PlainSqlite.Open($"file:{Uri.EscapeDataString(source)}?readonly_shm=1", SqliteOpenMode.ReadOnly);
+            using var from = PlainSqlite.Open($"{PlainSqlite.UriOf(source)}?readonly_shm=1", SqliteOpenMode.ReadOnly);
             using var to = PlainSqlite.Open(copy);
             PlainSqlite.Run(from, $"PRAGMA busy_timeout = {BusyTimeoutMs}");
             from.BackupDatabase(to);

@@ -83,7 +83,8 @@ internal static class FileImport
                 ? false
                 : throw ResultCodes.SqlError(
                     $"the database \"{database.Name}\" already has other content. To use the database, move the file away. To use the "
-                        + $"file's data instead, first run: distdb import {database.Name} \"{path}\" --replace"
+                        + "file's data instead, run this command, and then move the file away: "
+                        + $"distdb import {database.Name} \"{path}\" --replace"
                 );
         }
         finally

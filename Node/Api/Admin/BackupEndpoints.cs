@@ -171,7 +171,8 @@ internal sealed class BackupEndpoints(
                 return Problem.ToResult(
                     new(
                         FailureCode.Conflict,
-                        $"The database \"{name}\" already exists. Nothing was restored; choose another name, or replace it."
+                        $"The database \"{name}\" already exists. Nothing was restored; choose another name, or replace it "
+                            + "(--replace in the tools)."
                     )
                 );
             }
@@ -332,11 +333,11 @@ internal sealed class BackupEndpoints(
 
         var foreignKeys = wanted ?? backup?.ForeignKeys ?? true;
         var hasForeignKeys = local.Contains(name.Value) ? local.HasForeignKeys(name.Value) : foreignKeys;
-        if (backup is not null && hasForeignKeys != foreignKeys)
+        if ((wanted ?? backup?.ForeignKeys) == !hasForeignKeys)
         {
             warnings.Add(
-                $"The database \"{name}\" still {(hasForeignKeys ? "enforces" : "ignores")} foreign keys. To get the backup's setting, "
-                    + "restore it as a new database."
+                $"The database \"{name}\" still {(hasForeignKeys ? "enforces" : "ignores")} foreign keys. To change that setting, "
+                    + "drop the database before the restore, or choose a new name."
             );
         }
 

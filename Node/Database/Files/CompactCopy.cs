@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using Microsoft.Data.Sqlite;
@@ -27,7 +26,8 @@ internal static class CompactCopy
         """;
 
     /// <summary>Writes the copy. It is not synced, and cannot be used after an error.</summary>
-    /// <param name="connection">A connection of <see cref="PlainSqlite"/>, with a rollback journal and without a transaction.</param>
+    /// <param name="connection">A connection of <see cref="PlainSqlite"/>, with a rollback journal and without a transaction. If the
+    /// file reserves bytes in its pages, the connection must accept URIs. The copy reserves none.</param>
     /// <param name="path">The file to create, or an empty one.</param>
     /// <param name="mayKeepPages">Whether the file already has a database's page size and <c>auto_vacuum</c>. If SQLite cannot create its
     /// schema again, or not in time, it then only loses its free pages: a backup must succeed whatever a tenant has defined.</param>
@@ -63,8 +63,9 @@ internal static class CompactCopy
         PlainSqlite.DeclareMissingFunctions(connection);
 
         // SQLite keeps the rowids only if the copy's indexes have the same order, and the legacy format ignores DESC.
-        PlainSqlite.Configure(connection, SqliteConfig.LegacyFileFormat, HasLegacyFormat(connection.DataSource) ? 1 : 0);
-        PlainSqlite.Run(connection, "VACUUM INTO $file", path);
+        var header = FileHeader.Read(connection.DataSource);
+        PlainSqlite.Configure(connection, SqliteConfig.LegacyFileFormat, header is { HasLegacyFormat: true } ? 1 : 0);
+        PlainSqlite.Run(connection, "VACUUM INTO $file", header is { ReservedBytes: > 0 } ? $"{PlainSqlite.UriOf(path)}?reserve=0" : path);
 
         PlainSqlite.Attach(connection, path, "copy");
         PlainSqlite.Run(connection, "PRAGMA copy.journal_mode = OFF; PRAGMA copy.synchronous = OFF");
@@ -81,15 +82,4 @@ internal static class CompactCopy
 
     private static bool HasSequences(SqliteConnection connection, string schema) =>
         PlainSqlite.Texts(connection, $"SELECT name FROM {schema}.sqlite_master WHERE type = 'table' AND name = 'sqlite_sequence'") is [_];
-
-    /// <summary>Reads the schema format in the file's header. No PRAGMA has it. It is 0 in a file without tables.</summary>
-    private static bool HasLegacyFormat(string path)
-    {
-        const int SchemaFormatAt = 44;
-        Span<byte> format = stackalloc byte[sizeof(int)];
-        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
-        file.Position = SchemaFormatAt;
-        file.ReadExactly(format);
-        return BinaryPrimitives.ReadInt32BigEndian(format) is > 0 and < 4;
-    }
 }

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Recomputing;
@@ -12,19 +11,17 @@ namespace DistDb.Node.Database.Files;
 
 /// <summary>
 /// Checks a SQLite file from outside, which will become a database's content on every node. Nothing in it is trusted. The whole file is
-/// read, its schema must be one that clients' statements could have created, and file properties (page size, free pages, journal mode) are
-/// set as in all files of the cluster.
+/// read, its schema must be one that clients' statements could have created, and file properties (page size, reserved bytes, free
+/// pages, journal mode) are set as in all files of the cluster.
 /// <para>
 /// A backup by DistDb is rejected only if it is damaged, or could stop a node. Clients can create rows and definitions that fail the other
-/// checks, for example with foreign keys turned off, or by dropping a table that another one uses.
+/// checks, for example with a CHECK that uses random(), or by dropping a table that another one uses.
 /// </para>
 /// </summary>
 internal sealed class ImportedFile
 {
     private const int PageBytes = 4096;
-    private const int HeaderBytes = 100;
     private const int ProblemsListedMax = 5;
-    private const int Utf8 = 1;
     private const int VirtualTablesAtOnce = 16;
 
     /// <summary>Returns tables of the file whose columns or primary key differ from those in the scratch file.</summary>
@@ -67,7 +64,7 @@ internal sealed class ImportedFile
 
     /// <summary>Checks a file and prepares it.</summary>
     /// <param name="path">The file, which is changed.</param>
-    /// <param name="foreignKeys">Whether the database will enforce foreign keys, so that the file must not violate them.</param>
+    /// <param name="foreignKeys">Whether the database will enforce foreign keys, so that violations cause a warning.</param>
     /// <param name="extensions">The extensions that the database may use.</param>
     /// <param name="warnings">Receives the problems that do not prevent the import.</param>
     /// <param name="cancellationToken">Cancels within a moment.</param>
@@ -80,7 +77,7 @@ internal sealed class ImportedFile
         SqliteExtensions extensions,
         List<string> warnings,
         CancellationToken cancellationToken
-    ) => RefusalOfHeader(path) ?? new ImportedFile(path, extensions, warnings).Check(foreignKeys, cancellationToken);
+    ) => RefusalOfFormat(path, cancellationToken) ?? new ImportedFile(path, extensions, warnings).Check(foreignKeys, cancellationToken);
 
     private Failure? Check(bool foreignKeys, CancellationToken cancellationToken)
     {
@@ -124,6 +121,11 @@ internal sealed class ImportedFile
                 }
             }
 
+            if (RefusalOfUse(budget) is { } unusable)
+            {
+                return unusable;
+            }
+
             var violations = Recompute(budget);
             if (violations.Count > 0 && RefusalOfRows(string.Join(' ', violations.Take(ProblemsListedMax)), OtherValues) is { } violated)
             {
@@ -143,10 +145,9 @@ internal sealed class ImportedFile
             cancellationToken.ThrowIfCancellationRequested();
             using (var connection = Open())
             {
-                Failure? orphans = null;
-                if (foreignKeys && budget.TryRun(connection, () => orphans = RefusalOfForeignKeys(connection)) && orphans is not null)
+                if (foreignKeys)
                 {
-                    return orphans;
+                    budget.TryRun(connection, () => CheckForeignKeys(connection));
                 }
 
                 if (budget.IsSpent)
@@ -159,7 +160,7 @@ internal sealed class ImportedFile
 
                 var mayKeepPages =
                     _backup is not null
-                    && PlainSqlite.Texts(connection, "PRAGMA page_size")[0] == $"{PageBytes}"
+                    && FileHeader.Read(_path) is { PageBytes: PageBytes, ReservedBytes: 0 }
                     && PlainSqlite.Texts(connection, "PRAGMA auto_vacuum") is ["2"];
                 cancellationToken.ThrowIfCancellationRequested();
 
@@ -182,7 +183,9 @@ internal sealed class ImportedFile
             }
 
             FileRemoval.Replace(rewritten, _path);
-            return RefusalOfHeader(_path);
+            return FileHeader.Read(_path) is { ReservedBytes: 0, IsUtf8: true }
+                ? null
+                : Refuse(FailureCode.BadRequest, "The file could not be converted to UTF-8 pages without reserved bytes.");
         }
         catch (SqliteException e) when ((e.SqliteErrorCode & 0xff) is SqliteErrors.Full)
         {
@@ -222,7 +225,7 @@ internal sealed class ImportedFile
     /// <summary>Opens an untrusted file that no other program uses.</summary>
     private SqliteConnection Open()
     {
-        var connection = PlainSqlite.Open(_path, extensions: _extensions);
+        var connection = PlainSqlite.Open(_path, extensions: _extensions, acceptsUris: true);
         try
         {
             // trusted_schema stays on, as in Connection: this connection has only the functions that clients can call too.
@@ -273,12 +276,28 @@ internal sealed class ImportedFile
 
     private static bool IsNullValue(string problem) => problem.StartsWith("NULL value in ", StringComparison.Ordinal);
 
+    /// <summary>Warns about what will not work on a node, and rejects what would break the node's own tasks, also in a backup.</summary>
+    private Failure? RefusalOfUse(FileBudget budget)
+    {
+        using var connection = OpenWriter();
+        var report = new UsabilityCheck(connection).Run(budget);
+        _warnings.AddRange(report.Warnings);
+        return report.Violations is [] ? null : Refuse(FailureCode.TooLarge, string.Join(' ', report.Violations.Take(ProblemsListedMax)));
+    }
+
+    /// <summary>Opens the file with the functions and limits that it will have as a database.</summary>
+    private Connection OpenWriter()
+    {
+        var connection = Connection.OpenWriter(_path, foreignKeys: false, extensions: _extensions);
+        connection.OwnSchema = [];
+        return connection;
+    }
+
     /// <summary>Recomputes stored values, because the file may be from another version of SQLite with other results.</summary>
     /// <returns>The <see cref="RecomputeReport.Violations"/>.</returns>
     private List<string> Recompute(FileBudget budget)
     {
-        using var connection = Connection.OpenWriter(_path, foreignKeys: false, extensions: _extensions);
-        connection.OwnSchema = [];
+        using var connection = OpenWriter();
 
         // A rollback journal stores a changed page once. With a write-ahead log, each savepoint would store another copy.
         connection.RunInternal("PRAGMA journal_mode = DELETE");
@@ -300,37 +319,47 @@ internal sealed class ImportedFile
         return report.Violations;
     }
 
-    private Failure? RefusalOfForeignKeys(SqliteConnection connection)
+    /// <summary>
+    /// Rows without a parent are common in files that were used without foreign keys at some time. SQLite checks only the rows that a
+    /// statement changes, so they are no reason to reject the file, or to give up foreign keys and their cascades.
+    /// </summary>
+    private void CheckForeignKeys(SqliteConnection connection)
     {
-        foreach (var table in Schema(connection).Where(o => o is { Type: "table", IsVirtual: false }).Select(o => o.Name))
+        var schema = Schema(connection);
+        var names = schema.Select(o => o.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
+        foreach (var table in schema.Where(o => o is { Type: "table", IsVirtual: false }).Select(o => SqlName.Quote(o.Name)))
         {
+            var parents = PlainSqlite.Read(connection, $"PRAGMA foreign_key_list({table})", row => row.GetString(2));
+            foreach (var missing in parents.Distinct().Where(parent => !names.Contains(parent)))
+            {
+                _warnings.Add(
+                    $"A foreign key of the table {table} refers to the table {SqlName.Quote(missing)}, which does not exist. "
+                        + $"Writes to {table} fail until you create that table, or remove the foreign key."
+                );
+            }
+
             try
             {
-                var parents = PlainSqlite.Read(connection, $"PRAGMA foreign_key_check({SqlName.Quote(table)})", row => row.GetString(2));
-                if (
-                    parents.FirstOrDefault() is { } parent
-                    && RefusalOfRows(
-                        $"The table {table} (to {parent}) violates a foreign key.",
-                        "Correct its rows, or load the file into a database that ignores foreign keys: CREATE DATABASE name WITH "
-                            + "foreign_keys = off."
-                    )
-                        is { } refusal
-                )
+                var check = $"PRAGMA foreign_key_check({table})";
+                var orphans = PlainSqlite.Read(connection, check, row => (Parent: row.GetString(2), Key: row.GetInt64(3)));
+                foreach (var ((parent, _), count) in orphans.Where(row => names.Contains(row.Parent)).CountBy(row => row))
                 {
-                    return refusal;
+                    _warnings.Add(
+                        $"The table {table} has {count} {(count == 1 ? "row" : "rows")} whose foreign key refers to a missing row of "
+                            + $"{SqlName.Quote(parent)}. Such rows are kept, and foreign keys are enforced for all later changes. "
+                            + $"To list them, run {check}."
+                    );
                 }
             }
             catch (SqliteException e) when (e.SqliteErrorCode == SqliteErrors.Error)
             {
                 // CREATE TABLE accepts a parent key that is not unique, or does not exist.
                 _warnings.Add(
-                    $"The foreign keys of the table {SqlName.Quote(table)} cannot be checked ({e.Message.TrimEnd('.')}). "
+                    $"The foreign keys of the table {table} cannot be checked ({e.Message.TrimEnd('.')}). "
                         + "Writes that use them fail until you correct them."
                 );
             }
         }
-
-        return null;
     }
 
     /// <summary>Rejects invalid rows. In a backup, they are only a warning, because the database had them too.</summary>
@@ -350,31 +379,54 @@ internal sealed class ImportedFile
         return null;
     }
 
-    private static Failure? RefusalOfHeader(string path)
+    private static Failure? RefusalOfFormat(string path, CancellationToken cancellationToken)
     {
-        const int ReservedAt = 20;
-        const int EncodingAt = 56;
-        var header = new byte[HeaderBytes];
-        using (var file = File.OpenRead(path))
+        if (FileHeader.Read(path) is not { } header)
         {
-            if (file.ReadAtLeast(header, HeaderBytes, throwOnEndOfStream: false) < HeaderBytes || !DatabaseFile.HasSignature(path))
+            return Refuse(FailureCode.BadRequest, "This is not a SQLite file.");
+        }
+
+        var reason =
+            !header.IsUtf8 ? "The file uses UTF-16, but DistDb supports only UTF-8."
+            : UsesReservedBytes(path, header, cancellationToken)
+                ? "An SQLite extension stores data in the reserved bytes of the file's pages, probably for checksums or encryption."
+            : null;
+
+        // A plain .dump would lose the rowids, to which full-text indexes refer, and the version that migrations depend on.
+        var settings = FormattableString.Invariant(
+            $" \".print PRAGMA user_version={header.UserVersion}; PRAGMA application_id={header.ApplicationId};\""
+        );
+        return reason is null
+            ? null
+            : new(
+                FailureCode.BadRequest,
+                $"{reason} Nothing was changed. Import an SQL dump instead, which this command creates: "
+                    + $"sqlite3 FILE \".dump --preserve-rowids\""
+                    + $"{(header is { UserVersion: 0, ApplicationId: 0 } ? "" : settings)} > dump.sql"
+            );
+    }
+
+    /// <summary>Some builds of SQLite reserve bytes in every file, and leave them zero unless it is encrypted.</summary>
+    private static bool UsesReservedBytes(string path, FileHeader header, CancellationToken cancellationToken)
+    {
+        // SQLite itself rejects a page size that is too small.
+        if (header.ReservedBytes == 0 || header.PageBytes <= header.ReservedBytes)
+        {
+            return false;
+        }
+
+        using var file = File.OpenRead(path);
+        var page = new byte[header.PageBytes];
+        while (file.ReadAtLeast(page, page.Length, throwOnEndOfStream: false) == page.Length)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            if (page.AsSpan(^header.ReservedBytes).ContainsAnyExcept((byte)0))
             {
-                return Refuse(FailureCode.BadRequest, "This is not a SQLite file.");
+                return true;
             }
         }
 
-        return header[ReservedAt] != 0
-                ? Refuse(
-                    FailureCode.BadRequest,
-                    "The file reserves bytes in each page for an SQLite extension (encryption or checksums). "
-                        + "Create it without that extension."
-                )
-            : BinaryPrimitives.ReadInt32BigEndian(header.AsSpan(EncodingAt)) is not (0 or Utf8)
-                ? Refuse(
-                    FailureCode.BadRequest,
-                    "The file uses UTF-16, but DistDb supports only UTF-8. Import an SQL dump instead (.dump in sqlite3)."
-                )
-            : null;
+        return false;
     }
 
     private Failure? RefusalOfSchema(SqliteConnection connection, CancellationToken cancellationToken)
@@ -426,10 +478,15 @@ internal sealed class ImportedFile
                 var virtualTables = schema.Where(o => o.IsVirtual).ToList();
                 var owners = virtualTables.ConvertAll(v => (v.Name, Definition: VirtualTableDefinition.Parse(v.Sql)));
 
-                // An FTS4 table can take its columns from an ordinary one. Tables that may be shadow tables wait for the second write.
+                // An FTS4 table can take its columns from an ordinary table or a view. Otherwise views wait for the second write, in which
+                // they can be compiled, and so do tables that may be shadow tables.
+                var views = schema.FindAll(o => o.Type == "view");
+                var contents = owners.Where(v => v.Definition.Module == "fts4").Select(v => v.Definition.Content);
+                var needsViews = views.Exists(view => contents.Contains(view.Name, StringComparer.OrdinalIgnoreCase));
                 List<Definition> tables =
                 [
                     .. schema.Where(o => o is { Type: "table", IsVirtual: false } && !MayBeShadow(o)),
+                    .. needsViews ? views : [],
                     .. virtualTables,
                 ];
                 writer.Begin(new(1, 0, 0));
@@ -438,7 +495,9 @@ internal sealed class ImportedFile
                     return refusal;
                 }
 
-                var rest = schema.FindAll(o => !(o.IsVirtual || (o.Type == "table" && writer.HasTable(o.Name))));
+                var rest = schema.FindAll(o =>
+                    !(o.IsVirtual || (o.Type == "view" && needsViews) || (o.Type == "table" && writer.HasTable(o.Name)))
+                );
                 if (RefusalOf(writer, rest, 1, cancellationToken) is { } other)
                 {
                     return other;

@@ -17,17 +17,19 @@ internal static class PlainSqlite
     /// <summary>Opens a file, or creates it.</summary>
     /// <param name="mode">Whether it may be changed and created.</param>
     /// <param name="extensions">The extensions to load, for their functions and collations in the schema; null for none.</param>
+    /// <param name="acceptsUris">Whether its statements can name other files with <see cref="UriOf"/>.</param>
     public static SqliteConnection Open(
         string path,
         SqliteOpenMode mode = SqliteOpenMode.ReadWriteCreate,
-        SqliteExtensions? extensions = null
+        SqliteExtensions? extensions = null,
+        bool acceptsUris = false
     )
     {
         SqliteLibrary.Initialize();
         var connection = new SqliteConnection(
             new SqliteConnectionStringBuilder
             {
-                DataSource = path,
+                DataSource = acceptsUris ? UriOf(path) : path,
                 Mode = mode,
                 Pooling = false,
                 Vfs = CountedVfs.NameOf(SqliteLibrary.Bundled.Api, DiskAccount.Of(path)),
@@ -58,6 +60,9 @@ internal static class PlainSqlite
             throw;
         }
     }
+
+    /// <summary>The name of a file as a URI, to which SQLite's parameters can be appended (https://sqlite.org/uri.html).</summary>
+    public static string UriOf(string path) => $"file:{Uri.EscapeDataString(path)}";
 
     /// <summary>Runs a statement without a time limit.</summary>
     /// <param name="file">The value of its parameter <c>$file</c>, if it has one.</param>

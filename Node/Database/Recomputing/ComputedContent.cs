@@ -145,18 +145,12 @@ internal sealed class ComputedContent(Connection connection)
     /// <summary>The triggers for one event are compiled together, so the one with the error is not known.</summary>
     private IEnumerable<string> FindBrokenObjects() =>
         _compiler
-            .FindBroken(_schema, hasTime: BeginNext)
+            .FindBroken(_schema, hasTime: _compiler.BeginNext)
             .GroupBy(b => (b.Object.Type, b.Object.Table, b.Reason), b => SqlName.Quote(b.Object.Name))
             .Select(names =>
                 $"The {names.Key.Type} {string.Join(" or ", names)} does not compile ({names.Key.Reason}). "
                 + "Statements that use it fail until you correct or drop it."
             );
-
-    private bool BeginNext()
-    {
-        connection.Limit.BeginStatement();
-        return !connection.Limit.IsCancelled;
-    }
 
     private void Reindex(string name) => connection.RunInternal($"REINDEX main.{SqlName.Quote(name)}");
 

@@ -144,6 +144,9 @@ internal sealed class ViolationFinder(Connection connection, SchemaObject table)
             .. positions.SelectMany(position => Select($"SELECT * FROM (SELECT {Key} FROM {Source} LIMIT 1 OFFSET {position})").Rows),
         ]);
 
+    /// <summary>Names the first rows that meet a condition, in parentheses after a space.</summary>
+    public string ListRowsWhere(string condition) => ListRows(Select($"SELECT {Key} FROM {Source} WHERE {condition}").Rows);
+
     /// <summary>A constraint with the current time, for example, only has to hold when a row is written. Indexes reject these.</summary>
     private bool IsDeterministic(string condition) =>
         connection

@@ -12,18 +12,18 @@ internal sealed class SchemaCompiler(Connection connection)
     public string? FindReadError(string table) => FindCompileError($"SELECT * FROM main.{SqlName.Quote(table)}");
 
     /// <summary>Compiles a write to a table or view, and with it all triggers for that event. Returns the error, or null.</summary>
-    public string? FindWriteError(string table, string kind)
+    public string? FindWriteError(string table, string kind) => FindReadError(table) ?? FindCompileError(WriteOf(table, kind));
+
+    /// <summary>A statement that fires all triggers of a table or view for an event. The table or view must be readable.</summary>
+    public string WriteOf(string table, string kind)
     {
         var name = $"main.{SqlName.Quote(table)}";
-        return FindReadError(table)
-            ?? FindCompileError(
-                kind switch
-                {
-                    "INSERT" => $"INSERT INTO {name} DEFAULT VALUES",
-                    "DELETE" => $"DELETE FROM {name}",
-                    _ => $"UPDATE {name} SET {AssignAll(table)}",
-                }
-            );
+        return kind switch
+        {
+            "INSERT" => $"INSERT INTO {name} DEFAULT VALUES",
+            "DELETE" => $"DELETE FROM {name}",
+            _ => $"UPDATE {name} SET {AssignAll(table)}",
+        };
     }
 
     /// <summary>Finds views that cannot be read, and triggers with which their event fails.</summary>
@@ -49,6 +49,13 @@ internal sealed class SchemaCompiler(Connection connection)
                 }
             }
         }
+    }
+
+    /// <summary>Gives the next statement its own limits. False if the work is cancelled.</summary>
+    public bool BeginNext()
+    {
+        connection.Limit.BeginStatement();
+        return !connection.Limit.IsCancelled;
     }
 
     /// <summary>Compiles a statement. Returns the error, or null.</summary>

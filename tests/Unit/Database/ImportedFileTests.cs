@@ -12,6 +12,7 @@ namespace DistDb.Tests.Unit.Database;
 public sealed class ImportedFileTests : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-foreign-");
+    private readonly List<string> _warnings = [];
 
     private string File => Path.Combine(_folder.FullName, "file.db");
 
@@ -80,10 +81,7 @@ public sealed class ImportedFileTests : IDisposable
 
     [Theory]
     [InlineData("PRAGMA encoding = 'UTF-16'; CREATE TABLE t(a)", "*UTF-16*")]
-    [InlineData(
-        "CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p); INSERT INTO c VALUES (1)",
-        "*The table c (to p) violates a foreign key*"
-    )]
+    [InlineData("CREATE TABLE t(a); INSERT INTO t VALUES (1), (zeroblob(135000000))", "*table \"t\"*(rowid = 2)*128 MiB*")]
     [InlineData("CREATE TABLE \"it's\"(a); INSERT INTO \"it's\"(rowid) VALUES (9223372036854775807)", "*reserved rowid*")]
     [InlineData(
         "CREATE TABLE t(a INTEGER PRIMARY KEY, rowid, oid, _rowid_); INSERT INTO t(a) VALUES (9223372036854775807)",
@@ -130,6 +128,54 @@ public sealed class ImportedFileTests : IDisposable
         Make(sql);
         Prepare()!.Detail.Should().Match(reason).And.Contain("Nothing was changed");
         _folder.GetFiles().Should().OnlyContain(f => f.Name.StartsWith("file.db", StringComparison.Ordinal) && !f.Name.Contains("schema"));
+    }
+
+    /// <summary>uuid4() is a function of sqlean, and the types of vectors are those of libSQL 0.5.29 for Node.js.</summary>
+    [Theory]
+    [InlineData(
+        "CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p); INSERT INTO c VALUES (1), (2)",
+        "The table \"c\" has 2 rows whose foreign key refers to a missing row of \"p\"*"
+    )]
+    [InlineData("CREATE TABLE c(p REFERENCES gone)", "*table \"c\" refers to the table \"gone\", which does not exist*")]
+    [InlineData("CREATE TABLE t(id DEFAULT (uuid4()))", "*default of the column \"id\" of the table \"t\" fails*uuid4*")]
+    [InlineData("CREATE TABLE t(a DEFAULT (sqlite_version()))", "*default of the column \"a\"*not available in writes*")]
+    [InlineData("CREATE TABLE t(a DEFAULT (load_extension('x')))", "*default of the column \"a\"*")]
+    [InlineData("CREATE TABLE t(v F64_BLOB(2))", "*column \"v\" of the table \"t\"*F64_BLOB(2)*vector32*")]
+    [InlineData("CREATE TABLE t(v float1bit (8))", "*column \"v\"*vector32*")]
+    [InlineData(
+        "CREATE TABLE t(a); CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT count(*) FROM pragma_table_info('t'); END",
+        "*trigger \"g\"*cannot be read in a write*"
+    )]
+    [InlineData(
+        "CREATE TABLE t(k PRIMARY KEY, a, b); INSERT INTO t VALUES ('x', zeroblob(34000000), zeroblob(34000000))",
+        "*table \"t\"*(\"k\" = 'x')*64 MiB*--max-result*"
+    )]
+    public void Import_names_what_will_not_work(string sql, string warning)
+    {
+        Make(sql);
+
+        Prepare().Should().BeNull();
+
+        _warnings.Should().ContainSingle().Which.Should().Match(warning);
+    }
+
+    [Fact]
+    public void Import_does_not_warn_about_what_works()
+    {
+        Make(
+            """
+            CREATE TABLE t(a DEFAULT word, b DEFAULT [a(b], c DEFAULT (hex(randomblob(4)) -- a note
+                ), d DEFAULT CURRENT_TIMESTAMP, e DEFAULT (changes() + last_insert_rowid()), f FLOAT8 DEFAULT -1, g F32_BLOB(3),
+                h PRIMARY KEY REFERENCES T);
+            CREATE VIRTUAL TABLE s USING fts5(a);
+            CREATE VIRTUAL TABLE r USING rtree(id, x, y);
+            CREATE TRIGGER g AFTER UPDATE ON t BEGIN INSERT INTO s VALUES (new.a); DELETE FROM r; END
+            """
+        );
+
+        Prepare().Should().BeNull();
+
+        _warnings.Should().BeEmpty();
     }
 
     [Theory]
@@ -282,7 +328,7 @@ public sealed class ImportedFileTests : IDisposable
         Scalar("SELECT a FROM t").Should().Be(1L);
     }
 
-    private Failure? Prepare() => ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, [], default);
+    private Failure? Prepare() => ImportedFile.Prepare(File, foreignKeys: true, SqliteExtensions.None, _warnings, default);
 
     private void Make(string sql)
     {

@@ -25,12 +25,11 @@ interface ScriptStatement {
 }
 
 /**
- * Runs an SQL script, such as a dump, in a new database. If a statement fails, or the result violates a foreign key, the database is
- * dropped.
+ * Runs an SQL script, such as a dump, in a new database. If a statement fails, the database is dropped.
  * @param master The origin of the master.
  * @param onProgress Called with the number of bytes executed.
  * @returns The log index of the last statement.
- * @throws FileError A statement failed, or a foreign key is violated.
+ * @throws FileError A statement failed.
  */
 export async function importSql(
   connection: Connection,
@@ -78,24 +77,28 @@ async function checkForeignKeys(read: (query: string, params: string[]) => Promi
   const children = String.raw`SELECT DISTINCT t.name FROM sqlite_schema AS t JOIN pragma_foreign_key_list(t.name)
     WHERE t.type = 'table' AND t.name NOT LIKE '\_distdb\_%' ESCAPE '\'`
   for (const [table] of (await read(children, [])) as [string][]) {
-    const [violation] = await read('SELECT parent FROM pragma_foreign_key_check(?) LIMIT 1', [table]).catch((error: unknown) => {
+    const check = 'SELECT parent, count(*) FROM pragma_foreign_key_check(?) GROUP BY parent, fkid'
+    const orphans = await read(check, [table]).catch((error: unknown) => {
       // CREATE TABLE accepts a parent key that is not unique, or does not exist.
       if (!(error instanceof ApiError && error.message.includes('foreign key mismatch'))) {
         throw error
       }
 
-      const message = `The foreign keys of the table ${quoteName(table)} cannot be checked. Writes that use them fail: ${error.message}`
-      notifications.show({ color: 'yellow', message, autoClose: false })
+      warn(`The foreign keys of the table ${quoteName(table)} cannot be checked. Writes that use them fail: ${error.message}`)
       return []
     })
-    if (violation) {
-      throw new FileError(
-        'Foreign key violated',
-        `The table ${table} (to ${String(violation[0])}) violates a foreign key. Nothing was imported. Correct its rows, or import the ` +
-          'file into a database that ignores foreign keys: CREATE DATABASE name WITH foreign_keys = off.',
+    for (const [parent, count] of orphans) {
+      warn(
+        `The table ${quoteName(table)} has ${String(count)} ${Number(count) === 1 ? 'row' : 'rows'} whose foreign key refers to a ` +
+          `missing row of ${quoteName(String(parent))}. Such rows are kept, and foreign keys are enforced for all later changes. ` +
+          `To list them, run PRAGMA foreign_key_check(${quoteName(table)}).`,
       )
     }
   }
+}
+
+function warn(message: string): void {
+  notifications.show({ color: 'yellow', message, autoClose: false })
 }
 
 /**
@@ -202,5 +205,11 @@ function linesIn(text: string): number {
 
 function withLine(error: unknown, statements: readonly ScriptStatement[]): unknown {
   const failed = error instanceof ApiError && error.problem.statement != null ? statements[error.problem.statement] : undefined
-  return failed ? new FileError(`Line ${failed.line} failed`, `Nothing was imported: ${(error as ApiError).problem.detail}`) : error
+  if (!failed) {
+    return error
+  }
+
+  const { detail } = (error as ApiError).problem
+  const advice = detail?.includes('may not be modified') ? '. Use distdb import for a dump with the inner tables of a full-text index.' : ''
+  return new FileError(`Line ${failed.line} failed`, `Nothing was imported: ${detail}${advice}`)
 }

@@ -38,7 +38,7 @@ public sealed class BackupContentTests(ExtendedNode shared) : IClassFixture<Exte
 
     [Theory]
     [InlineData("parent key is not unique", "*foreign keys of the table \"ch\" cannot be checked*mismatch*")]
-    [InlineData("parent row is missing", "*The table cr (to pr) violates a foreign key. The rows are restored*")]
+    [InlineData("parent row is missing", "*The table \"cr\" has 1 row whose foreign key refers to a missing row of \"pr\"*")]
     [InlineData("CHECK fails for the stored row", "*The table \"j\" has invalid rows*CHECK*")]
     [InlineData("generated column fails", "*malformed JSON*")]
     public async Task Invalid_rows_and_keys_are_reported(string script, string warning)

@@ -46,6 +46,17 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         void BringFile() => Array.ForEach(["", suffix], each => File.Copy(_file.PlainPath + each, _file.Path + each, overwrite: true));
     }
 
+    [Fact]
+    public void File_with_orphans_is_imported_and_still_cascades()
+    {
+        CreateFile(
+            "PRAGMA foreign_keys = OFF; CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE t(a REFERENCES p ON DELETE CASCADE); "
+                + "INSERT INTO p VALUES (1); INSERT INTO t VALUES (1), (9)"
+        );
+
+        _file.Run($"PRAGMA foreign_keys = ON; DELETE FROM p; {Rows}").Should().Be("9");
+    }
+
     [Theory]
     [InlineData("before the upload")]
     [InlineData("after the upload")]
