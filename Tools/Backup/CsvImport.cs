@@ -27,6 +27,15 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
     /// <summary>The time limit of each statement. The last one may move all rows.</summary>
     public required TimeSpan StatementTimeout { get; init; }
 
+    /// <summary>The columns whose fields are blobs in base64, whatever their declared type.</summary>
+    public IReadOnlyList<string> Base64Columns { get; init; } = [];
+
+    /// <summary>The columns whose fields are text, even if they look like base64 or numbers.</summary>
+    public IReadOnlyList<string> TextColumns { get; init; } = [];
+
+    /// <summary>What the user should know about the rows that were imported.</summary>
+    public List<string> Warnings { get; } = [];
+
     /// <summary>Runs the import.</summary>
     /// <param name="onProgress">Called with the number of bytes sent.</param>
     /// <param name="cancellation">Cancels the import; no rows are imported.</param>
@@ -40,6 +49,11 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         await using var connection = cluster.Connect(database, StatementTimeout, _retryTime);
         connection.Consistency = DistDbConsistency.Strong;
         var isNew = !await FindTargetsAsync(connection, columns, cancellation);
+        CheckBlobs(columns);
+        if (isNew && AdviseSeparator(columns) is [_, ..] advice)
+        {
+            Warnings.Add($"The new table has a single column{advice}.");
+        }
 
         // A column without a type stores values unchanged; the target table's types apply when the rows are moved there.
         var declared = string.Join(", ", columns.Select(c => $"{SqlName.Quote(c.Name)} {(isNew ? c.InferredType : "")}"));
@@ -65,6 +79,29 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             throw;
         }
     }
+
+    /// <summary>CSV has no types, so a blob in a column that is not declared as BLOB would silently come back as text.</summary>
+    /// <exception cref="InvalidDataException">The user must choose.</exception>
+    private void CheckBlobs(List<CsvColumn> columns)
+    {
+        if (columns.FindAll(column => column.IsAmbiguous) is [_, ..] ambiguous)
+        {
+            throw new InvalidDataException(string.Join(". And ", ambiguous.Select(Describe)));
+        }
+
+        Warnings.AddRange(columns.Where(column => column.LooksLikeBlobs).Select(c => $"Text was imported, although {Describe(c)}."));
+
+        static string Describe(CsvColumn column) =>
+            $"the values of the column \"{column.Name}\" look like blobs in base64. If they are blobs, {column.Advise("--base64")}; "
+            + $"if they are text, {column.Advise("--text")}";
+    }
+
+    /// <summary>A clause for a header line that seems to have another separator; otherwise empty.</summary>
+    private string AdviseSeparator(List<CsvColumn> columns) =>
+        columns is [{ Name: var header }]
+        && ";\t|".FirstOrDefault(other => other != separator && header.Contains(other)) is > '\0' and var found
+            ? $"; if the file has several columns, run distdb import with --separator '{(found == '\t' ? @"\t" : found)}'"
+            : "";
 
     private ToolException Rejected(string reason) =>
         new($"{reason.TrimEnd('.')}. Nothing was imported; correct the rows of {path}, or the table \"{table}\".", ExitCode.Failure);
@@ -175,6 +212,16 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         using var text = Utf8Text.Open(path);
         var reader = new CsvReader(text, separator);
         var columns = ReadHeader(reader);
+        foreach (var (name, hasBlobs) in Base64Columns.Select(name => (name, true)).Concat(TextColumns.Select(name => (name, false))))
+        {
+            var column = columns.Find(column => column.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
+                ?? throw new InvalidDataException($"the header line has no column \"{name}\"");
+            column.HasBlobs =
+                column.HasBlobs != !hasBlobs
+                    ? hasBlobs
+                    : throw new InvalidDataException($"the column \"{name}\" cannot have both --base64 and --text");
+        }
+
         while (ReadRow(reader, columns) is { } row)
         {
             for (var i = 0; i < row.Count; i++)
@@ -294,7 +341,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             var row = answer.Rows.FirstOrDefault(row => row[0].Text.Equals(column.Name, StringComparison.OrdinalIgnoreCase))
                 ?? throw new InvalidDataException(
                     $"the table \"{table}\" has no column \"{column.Name}\"; it has "
-                        + $"{string.Join(", ", answer.Rows.Select(one => one[0].Text))}"
+                        + $"{string.Join(", ", answer.Rows.Select(one => one[0].Text))}{AdviseSeparator(columns)}"
                 );
             var type = row[1].Text;
             var isExact = row[3] == SqlValue.From(1) && type.Equals("ANY", StringComparison.OrdinalIgnoreCase);

@@ -30,6 +30,16 @@ internal static class ImportTool
             DefaultValueFactory = _ => ',',
             CustomParser = ParseSeparator,
         };
+        var base64 = new Option<string[]>("--base64")
+        {
+            Description = "For CSV: a column whose fields are blobs in base64; can be repeated [default: those declared as BLOB]",
+            HelpName = "column",
+        };
+        var text = new Option<string[]>("--text")
+        {
+            Description = "For CSV: a column whose fields are text, even if they look like base64; can be repeated",
+            HelpName = "column",
+        };
         var replace = new Option<bool>("--replace") { Description = "For SQLite and SQL: overwrite the existing database" };
         var extensions = new ExtensionsOption("For SQL");
         var connection = new ConnectionOptions();
@@ -49,6 +59,8 @@ internal static class ImportTool
             file,
             table,
             separator,
+            base64,
+            text,
             replace,
             extensions,
         };
@@ -76,10 +88,21 @@ internal static class ImportTool
 
                 if (parsed.GetValue(table) is { } target)
                 {
+                    if (parsed.GetValue(replace))
+                    {
+                        throw new ToolException(
+                            "The rows of a CSV file are added to the table, so --replace cannot be used with --table. "
+                                + "To replace its rows, delete them first.",
+                            ExitCode.WrongUsage
+                        );
+                    }
+
                     using var cluster = await ClusterConnection.OpenAsync(settings, cancellation);
                     var import = new CsvImport(cluster, parsed.GetValue(database)!, target, path, parsed.GetValue(separator))
                     {
                         StatementTimeout = settings.TimeoutOr(CsvImport.DefaultStatementTimeout),
+                        Base64Columns = parsed.GetValue(base64) ?? [],
+                        TextColumns = parsed.GetValue(text) ?? [],
                     };
                     var count = await ImportCsvAsync(import, path, parsed.InvocationConfiguration.Error, cancellation);
                     await parsed.InvocationConfiguration.Output.WriteLineAsync(
@@ -171,10 +194,17 @@ internal static class ImportTool
     {
         try
         {
+            if (DatabaseFile.HasSignature(path))
+            {
+                throw new InvalidDataException("this is a SQLite file, not CSV; import it as a whole database, without a table");
+            }
+
             var size = new FileInfo(path).Length;
-            return await TransferProgress.ShowAsync(error, $"Importing {Path.GetFileName(path)}", progress =>
+            var count = await TransferProgress.ShowAsync(error, $"Importing {Path.GetFileName(path)}", progress =>
                 import.RunAsync(bytes => progress(bytes, size), cancellation)
             );
+            import.Warnings.ForEach(warning => error.WriteLine($"Warning: {warning}"));
+            return count;
         }
         catch (Exception e) when (e is InvalidDataException or System.Text.DecoderFallbackException)
         {

@@ -116,6 +116,8 @@ internal sealed class ShellSession : IAsyncDisposable
             var advice =
                 failure.Code == ErrorCodes.TooLarge && statements.Count > 1 && !new StatementShape(failed.Text).IsRead
                     ? $" To load a large dump, use: distdb import {Database} FILE"
+                : failure.Message.Contains("may not be modified", StringComparison.Ordinal) && isScript
+                    ? $" To load a dump that contains the inner tables of a full-text index, use: distdb import {Database} FILE"
                 : _isInteractive && _connection.Session.Sql.IsLost ? " End it here with ROLLBACK."
                 : _isInteractive && isScript && IsInTransaction ? " The transaction is still open, and other writers may wait for it."
                 : "";
@@ -260,13 +262,20 @@ internal sealed class ShellSession : IAsyncDisposable
     {
         var printer = RowsPrinter.Create(Mode, Output, _isTerminal);
         printer.Begin([.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)]);
+        var differences = Mode == OutputMode.Csv ? new CsvDifferences(reader) : null;
         while (await reader.ReadAsync(cancellation))
         {
             printer.Add(reader.Row!);
+            differences?.Add(reader.Row!);
         }
 
         printer.End();
         await Output.FlushAsync(cancellation);
+        foreach (var difference in differences is null ? [] : await differences.DescribeAsync(cancellation))
+        {
+            Warn(difference);
+        }
+
         if (reader.RecordsAffected < 0 || printer.Count > 0)
         {
             Note(Count(printer.Count, "row") + ".");

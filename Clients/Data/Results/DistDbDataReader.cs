@@ -64,6 +64,9 @@ public sealed class DistDbDataReader : DbDataReader
     /// <inheritdoc cref="StatementResult.Types"/>
     internal IReadOnlyList<string> Types => _result?.Types ?? [];
 
+    /// <inheritdoc cref="Execution.DescribeAsync"/>
+    internal Task<IReadOnlyList<SqlValue[]>> DescribeAsync(CancellationToken cancellation) => _execution.DescribeAsync(cancellation);
+
     internal static async Task<DistDbDataReader> OpenAsync(
         Execution execution,
         DistDbConnection connection,

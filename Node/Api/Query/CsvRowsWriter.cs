@@ -16,6 +16,18 @@ internal sealed class CsvRowsWriter(IBufferWriter<byte> output)
     /// <summary>Characters that require quotes. Readers skip a byte order mark at the start of a file unless it is quoted.</summary>
     private static readonly SearchValues<char> _quoted = SearchValues.Create(",\"\r\n\ufeff");
 
+    /// <summary>The text of a value's field, without quotes; null for NULL.</summary>
+    public static string? FieldOf(SqlValue value) =>
+        value.Kind switch
+        {
+            SqlValueKind.Null => null,
+            SqlValueKind.Integer => value.Integer.ToString(CultureInfo.InvariantCulture),
+            SqlValueKind.Real => SqlValueJson.RealText(value.Real),
+            SqlValueKind.Text => value.Text,
+            SqlValueKind.Blob => Convert.ToBase64String(value.Blob),
+            _ => throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null),
+        };
+
     /// <summary>Writes the line with the names of the columns.</summary>
     public void Begin(IReadOnlyList<string> columns)
     {
@@ -33,7 +45,10 @@ internal sealed class CsvRowsWriter(IBufferWriter<byte> output)
         for (var i = 0; i < row.Length; i++)
         {
             Separate(i);
-            WriteValue(row[i]);
+            if (FieldOf(row[i]) is { } field)
+            {
+                WriteText(field);
+            }
         }
 
         output.Write("\r\n"u8);
@@ -44,29 +59,6 @@ internal sealed class CsvRowsWriter(IBufferWriter<byte> output)
         if (column > 0)
         {
             output.Write(","u8);
-        }
-    }
-
-    private void WriteValue(SqlValue value)
-    {
-        switch (value.Kind)
-        {
-            case SqlValueKind.Null:
-                break;
-            case SqlValueKind.Integer:
-                WritePlain(value.Integer.ToString(CultureInfo.InvariantCulture));
-                break;
-            case SqlValueKind.Real:
-                WritePlain(SqlValueJson.RealText(value.Real));
-                break;
-            case SqlValueKind.Text:
-                WriteText(value.Text);
-                break;
-            case SqlValueKind.Blob:
-                WriteText(Convert.ToBase64String(value.Blob));
-                break;
-            default:
-                throw new ArgumentOutOfRangeException(nameof(value), value.Kind, null);
         }
     }
 

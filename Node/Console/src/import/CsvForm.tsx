@@ -8,7 +8,7 @@ import { useConnection } from '../state/cluster'
 import { useDatabases } from '../state/request'
 import { hrefOf, useRoute } from '../state/route'
 import { separatorOf, separators } from './csv'
-import { summarize, type CsvColumn, type CsvSummary } from './csvColumns'
+import { ambiguityOf, summarize, type CsvColumn, type CsvSummary } from './csvColumns'
 import { importCsv } from './importCsv'
 import { ImportFrame, type ImportFormProps } from './ImportForm'
 import { nameFrom } from './kind'
@@ -64,7 +64,9 @@ export function CsvForm(props: ImportFormProps) {
       ? existing.columns.find(e => e.name.toLowerCase() === c.name.toLowerCase())
       : { name: c.name, type: typeOf(c), not_null: false },
   )
-  const problem = existing ? missingIn(existing.name, columns, targets) : duplicateIn(columns)
+  const problem = existing
+    ? (missingIn(existing.name, columns, targets) ?? columns.map((c, i) => ambiguityOf(c, targets[i]!.type)).find(found => found) ?? null)
+    : duplicateIn(columns)
   const run = async (onProgress: (bytes: number) => void, signal: AbortSignal) => {
     const target = {
       database,

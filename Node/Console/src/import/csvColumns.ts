@@ -13,6 +13,8 @@ export interface CsvColumn {
   readonly type: 'INTEGER' | 'REAL' | 'NUMERIC' | 'TEXT'
   /** True if all values are ascending integers, so that the column can be the primary key. */
   readonly isAscending: boolean
+  /** If all values are base64: whether one of them has its padding, or at least is not a number. Otherwise null. */
+  readonly base64: 'padded' | 'words' | null
 }
 
 export interface CsvSummary {
@@ -70,13 +72,17 @@ class ColumnObserver {
   #isReal = true
   #isNumber = true
   #isAscending = true
+  #isBase64 = true
+  #hasPadding = false
+  #hasWord = false
   #last = -(2n ** 63n) - 1n
 
   constructor(private readonly name: string) {}
 
   get summary(): CsvColumn {
     const type = !this.#hasValue ? 'TEXT' : this.#isInteger ? 'INTEGER' : this.#isReal ? 'REAL' : this.#isNumber ? 'NUMERIC' : 'TEXT'
-    return { name: this.name, type, isAscending: this.#hasValue && this.#isInteger && this.#isAscending }
+    const isAscending = this.#hasValue && this.#isInteger && this.#isAscending
+    return { name: this.name, type, isAscending, base64: !this.#isBase64 || !this.#hasWord ? null : this.#hasPadding ? 'padded' : 'words' }
   }
 
   observe(text: string | null): void {
@@ -86,6 +92,9 @@ class ColumnObserver {
     }
 
     this.#hasValue = true
+    this.#isBase64 &&= text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text)
+    this.#hasPadding ||= text.endsWith('=')
+    this.#hasWord ||= !real.test(text) && !/^(true|null|)$/i.test(text)
     if (!this.#isNumber && !this.#isReal) {
       return
     }
@@ -122,6 +131,14 @@ function numberOf(text: string): bigint | Real | null {
 export interface TargetColumn extends Pick<Column, 'name' | 'type' | 'not_null'> {
   /** The type of the values in the file. */
   readonly inferred: CsvColumn['type']
+}
+
+/** Why a column cannot be imported into an existing one: its values may be the blobs of an export, which would become text. */
+export function ambiguityOf({ name, base64: evidence }: CsvColumn, type: string): string | null {
+  const isUntyped = type === '' || type.toUpperCase() === 'ANY'
+  return (isUntyped ? evidence === 'padded' : evidence !== null && affinityOf(type) !== 'text' && affinityOf(type) !== 'blob')
+    ? `The values of the column "${name}" look like blobs in base64. Run distdb import with --base64 or --text to choose their type.`
+    : null
 }
 
 /**

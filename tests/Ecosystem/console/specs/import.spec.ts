@@ -115,8 +115,14 @@ test('runs an SQL file in an existing database in one transaction', async ({ pag
 
 // ImportFixtureTests gives the same files to distdb import; their README describes the cases.
 const readFixture = (name: string) => readFileSync(new URL(`../../../Fixtures/imports/${name}`, import.meta.url))
-const cases = JSON.parse(readFixture('cases.json').toString()) as { file: string; type?: string; values?: object; error?: string }[]
-for (const [number, { file, type, values = {}, error }] of cases.entries()) {
+const cases = JSON.parse(readFixture('cases.json').toString()) as {
+  file: string
+  type?: string
+  values?: object
+  error?: string
+  warning?: string
+}[]
+for (const [number, { file, type, values = {}, error, warning }] of cases.entries()) {
   test(`imports fixture ${number}, ${file}, like distdb import`, async ({ page, cluster }) => {
     const [isCsv, columns] = [file.endsWith('.csv'), Object.keys(values)]
     const read = (query: string) => cluster.send({ command: 'query', database: isCsv ? 'main' : 'imported', query, consistency: 'strong' })
@@ -134,11 +140,17 @@ for (const [number, { file, type, values = {}, error }] of cases.entries()) {
     }
 
     await expect(page.getByText(error ?? /rows? imported into imported|Database "imported" imported/)).toBeVisible()
-    if (error) {
+    if (error && type !== undefined) {
+      expect((await read('SELECT 1 FROM imported')).rows).toEqual([])
+    } else if (error) {
       await expect(read('SELECT 1 FROM imported')).rejects.toThrow(/no such table|no_such_database/)
     } else {
       const { rows } = await read(`SELECT ${columns.map(column => `group_concat(quote(${column}), ' ')`).join()} FROM imported`)
       expect(rows).toEqual([Object.values(values)])
+    }
+
+    if (warning) {
+      await expect(page.getByText(warning)).toBeVisible()
     }
 
     await cluster.send({ command: 'drop_db', database: 'imported', if_exists: true })

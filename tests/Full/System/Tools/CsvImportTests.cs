@@ -101,6 +101,8 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
     [InlineData("a,,b\n1,2,3\n", "the header line contains a column without a name")]
     [InlineData("a,c\n1,2\n", "has no column \"c\"; it has a, b")]
     [InlineData("a,b\n1,AP8=\n1,text!\n", "line 3: the column \"b\" is declared as BLOB, whose values must be base64")]
+    [InlineData("a\tb\n1\t\n", "it has a, b; if the file has several columns, run distdb import with --separator '\\t'")]
+    [InlineData("SQLite format 3\0", "this is a SQLite file")]
     [InlineData("a\n\"\"\n", "CHECK constraint failed")]
     [InlineData("", "the file is empty")]
     public async Task Invalid_CSV_files_are_rejected_without_importing_any_row(string csv, string reason)
@@ -191,6 +193,42 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         copy.Should().Equal(DatabaseContent.Of(original).Where(line => line.StartsWith($"{_table}: ", StringComparison.Ordinal)));
     }
 
+    /// <summary>The blob is <c>jsonb('{"a":1}')</c> of SQLite 3.53.4, or has no padding in base64.</summary>
+    [Theory]
+    [InlineData("JSONB", "TBdhEzE=", true)]
+    [InlineData("BINARY(3)", "AP8A", true)]
+    [InlineData("", "TBdhEzE=", true)]
+    [InlineData("TEXT", "TBdhEzE=", false)]
+    public async Task Blob_in_a_column_of_another_type_does_not_silently_become_text(string type, string base64, bool isRefused)
+    {
+        var blob = $"x'{Convert.ToHexString(Convert.FromBase64String(base64))}'";
+        (await Node.ExecAsync($"CREATE TABLE {_table} (doc {type})")).IsOk.Should().BeTrue();
+        (await Node.ExecAsync($"INSERT INTO {_table} VALUES ({blob})")).IsOk.Should().BeTrue();
+        var export = await ExportAsync("main");
+
+        var import = await RunAsync(csv: null);
+
+        import.ExitCode.Should().Be(isRefused ? ExitCode.Failure : ExitCode.Success, import.Error);
+        import.Error.Should().Contain("--base64 doc").And.Contain("--text doc");
+        export.Should().Contain("--base64 doc");
+        (await Node.ExecAsync($"DELETE FROM {_table}")).IsOk.Should().BeTrue();
+        (await RunAsync(csv: null, "--base64", "doc")).Error.Should().BeEmpty();
+        (await RunAsync(csv: null, "--text", "doc")).Error.Should().BeEmpty();
+        (await RowsAsync()).Should().Be($$"""[[{"base64":"{{base64}}"}],["{{base64}}"]]""");
+    }
+
+    [Fact]
+    public async Task Options_choose_the_types_of_a_new_table()
+    {
+        (await RunAsync("a,b\nAP8=,5\n", "--base64", "c")).Error.Should().Contain("has no column \"c\"");
+        (await RunAsync(csv: null, "--replace")).ExitCode.Should().Be(ExitCode.WrongUsage);
+        (await RunAsync(csv: null, "--base64", "a", "--text", "A")).Error.Should().Contain("both");
+
+        await ImportAsync("a,b\nAP8=,5\n", "--base64", "a", "--text", "B");
+
+        (await RowsAsync()).Should().Be("""[[{"base64":"AP8="},"5"]]""");
+    }
+
     [Fact]
     public async Task Imported_CSV_files_are_identical_after_export()
     {
@@ -215,13 +253,15 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
                 : text;
     }
 
-    private async Task ExportAsync(string database)
+    /// <returns>The warnings.</returns>
+    private async Task<string> ExportAsync(string database)
     {
         var (exitCode, output) = await BashCommand.RunAsync(
             _folder.FullName,
             $"distdb shell --url {Node.Address} --database {database} --csv -c 'SELECT * FROM {_table} ORDER BY rowid' > data.csv"
         );
         exitCode.Should().Be(0, output);
+        return output;
     }
 
     private async Task<string> RowsAsync() => (await Node.QueryAsync($"SELECT * FROM {_table} ORDER BY rowid")).Rows;

@@ -20,7 +20,7 @@ public sealed class ImportFixtureTests(SharedNode shared) : IClassFixture<Shared
     [MemberData(nameof(Cases))]
     public async Task File_is_imported_like_in_the_console(int number, string file)
     {
-        var (_, type, values, error) = _cases[number];
+        var (_, type, values, error, warning) = _cases[number];
         var (database, isCsv) = ($"fixture_{number}", file.EndsWith(".csv", StringComparison.Ordinal));
         if (isCsv)
         {
@@ -40,10 +40,18 @@ public sealed class ImportFixtureTests(SharedNode shared) : IClassFixture<Shared
         if (error is not null)
         {
             result.Error.Should().ContainEquivalentOf(error);
-            (await SendAsync("query", "SELECT 1 FROM imported")).Code.Should().Be(isCsv ? "sql_error" : "no_such_database");
+            var answer = await SendAsync("query", "SELECT 1 FROM imported");
+            (type is null ? answer.Code : answer.Rows)
+                .Should()
+                .Be(
+                    type is not null ? "[]"
+                    : isCsv ? "sql_error"
+                    : "no_such_database"
+                );
             return;
         }
 
+        result.Error.Should().Match($"*{warning}*");
         var lists = string.Join(", ", values!.Keys.Select(column => $"group_concat(quote({column}), ' ')"));
         var row = (await SendAsync("query", $"SELECT {lists} FROM imported")).Json.GetProperty("rows")[0];
         row.EnumerateArray().Select(list => list.GetString()).Should().Equal(values.Values);
@@ -54,5 +62,5 @@ public sealed class ImportFixtureTests(SharedNode shared) : IClassFixture<Shared
 
     private static string PathOf(string name) => Repository.PathOf($"tests/Fixtures/imports/{name}");
 
-    private sealed record Case(string File, string? Type, OrderedDictionary<string, string>? Values, string? Error);
+    private sealed record Case(string File, string? Type, OrderedDictionary<string, string>? Values, string? Error, string? Warning);
 }
