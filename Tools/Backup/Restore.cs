@@ -91,8 +91,11 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
 
     public void Dispose() => _folder.Dispose();
 
-    private static ToolException Unusable(BackupSource backup, Exception error) =>
-        new($"{backup.DescribeFailure(error.Message)} Nothing was restored.", ExitCode.Failure);
+    private static ToolException Unusable(BackupSource backup, Exception error)
+    {
+        var advice = Path.GetExtension(backup.Location) is ".sql" or ".csv" ? " For SQL and CSV files, use 'distdb import'." : "";
+        return new($"{backup.DescribeFailure(error.Message)} Nothing was restored.{advice}", ExitCode.Failure);
+    }
 
     /// <summary>Sends the extracted databases.</summary>
     private async Task SendAsync(IReadOnlyList<string> names, string? target, CancellationToken cancellation)

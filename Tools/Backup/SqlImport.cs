@@ -26,6 +26,9 @@ internal static class SqlImport
     {
         using var script = Utf8Text.OpenBytes(scriptPath);
         var read = 0L;
+
+        // Our own dumps need not be a transaction, whose missing end would show that the file was cut off.
+        var lacksEnd = IsOwnDump(scriptPath);
         using var connection = PlainSqlite.Open(path, extensions: extensions);
         PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
         PlainSqlite.Run(connection, "PRAGMA journal_mode = MEMORY");
@@ -37,6 +40,7 @@ internal static class SqlImport
         {
             read += statement.Text.Length;
             onProgress(read);
+            lacksEnd &= !statement.Text.StartsWith(SqlDump.LastStatement, StringComparison.Ordinal);
             try
             {
                 if (ScriptReader.IsCommand(statement.Text))
@@ -54,7 +58,13 @@ internal static class SqlImport
             }
             catch (SqliteException e)
             {
-                throw new ToolException($"line {statement.Line}: {e.Message} Nothing was imported.", ExitCode.Failure);
+                // Every file that is not a SQLite database ends up here.
+                var advice =
+                    read == statement.Text.Length
+                        ? " If this is not an SQL script: CSV needs --table, a backup of all databases needs 'distdb restore --from', "
+                            + "and a compressed or encrypted file must be unpacked first."
+                        : "";
+                throw new ToolException($"line {statement.Line}: {e.Message} Nothing was imported.{advice}", ExitCode.Failure);
             }
         }
 
@@ -62,6 +72,21 @@ internal static class SqlImport
         {
             throw new ToolException("The file ends within a transaction and may be incomplete. Nothing was imported.", ExitCode.Failure);
         }
+
+        if (lacksEnd)
+        {
+            throw new ToolException(
+                $"The dump is incomplete: its last statement, {SqlDump.LastStatement}, is missing. Nothing was imported; dump the database "
+                    + "again.",
+                ExitCode.Failure
+            );
+        }
+    }
+
+    private static bool IsOwnDump(string scriptPath)
+    {
+        using var script = Utf8Text.OpenBytes(scriptPath);
+        return script.Peek() == '-' && script.ReadLine()!.EndsWith(SqlDump.Signature, StringComparison.Ordinal);
     }
 
     private static int Authorize(AuthorizerAction action, string? table) =>

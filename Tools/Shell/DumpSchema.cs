@@ -51,10 +51,7 @@ internal sealed class DumpSchema
         HasSequences = own.Contains("sqlite_sequence");
         HasStatistics = own.Contains("sqlite_stat1");
         VirtualTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: true })];
-        StoredTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: false } && !IsShadow(o))];
-
-        bool IsShadow(DumpObject table) =>
-            table.MayBeShadow && VirtualTables.Any(v => VirtualTableDefinition.Parse(v.Sql).MayOwn(v.Name, table.Name, table.Sql));
+        StoredTables = [.. objects.Where(o => o is { Type: "table", IsVirtual: false } && !VirtualTables.Any(v => Owns(v, o)))];
     }
 
     public IReadOnlyList<DumpObject> Objects { get; }
@@ -89,6 +86,10 @@ internal sealed class DumpSchema
     /// <summary>Parses a row of <see cref="ObjectsSql"/>.</summary>
     public static DumpObject Read(SqlValue[] row) =>
         new(row[0].Text, row[1].Text, row[2].Text, row[3].Text, row[0].Text == "table" && row[4] == SqlValue.From(1), row[5].Integer != 0);
+
+    /// <summary>The shadow tables of a full-text index. An underscore in the rest of a name means that it is of another index.</summary>
+    public IEnumerable<string> ShadowsOf(DumpObject index) =>
+        Objects.Where(o => o.Type == "table" && Owns(index, o) && o.Name.LastIndexOf('_') == index.Name.Length).Select(o => o.Name);
 
     /// <summary>Selects the columns of a table to dump.</summary>
     /// <param name="withRowId">Whether to preserve the rowid.</param>
@@ -126,4 +127,7 @@ internal sealed class DumpSchema
             Converters = converters,
         };
     }
+
+    private static bool Owns(DumpObject virtualTable, DumpObject table) =>
+        table.MayBeShadow && VirtualTableDefinition.Parse(virtualTable.Sql).MayOwn(virtualTable.Name, table.Name, table.Sql);
 }

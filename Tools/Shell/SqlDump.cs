@@ -8,9 +8,19 @@ namespace DistDb.Tools.Shell;
 /// <summary>
 /// Writes a database as an SQL script for this shell and sqlite3. All rows come from a single SELECT, so that they belong to one commit,
 /// and are streamed. Objects follow the ones they depend on; indexes and triggers come last, so that inserts do not fire triggers.
+/// <para>
+/// A full-text index without its own text cannot be built again: the application may have left rows out, or indexed other text. Its shadow
+/// tables are dumped instead, as sqlite3 does. Clients may not write to those, so the shell cannot load such a dump.
+/// </para>
 /// </summary>
 internal sealed class SqlDump(ShellSession session, TextWriter output)
 {
+    /// <summary>The end of a dump's first line.</summary>
+    public const string Signature = ", dumped by distdb shell.";
+
+    /// <summary>The last statement of a complete dump, without its semicolon.</summary>
+    public const string LastStatement = "PRAGMA foreign_keys=ON";
+
     /// <summary>SQLite allows at most 500 tables in a compound SELECT.</summary>
     private const int TablesOfSelect = 480;
 
@@ -28,6 +38,7 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
     private readonly StringBuilder _insert = new();
     private DumpSchema _schema = null!;
     private List<DumpTable> _tables = [];
+    private List<string> _shadows = [];
     private List<DumpObject> _seen = [];
     private int _table;
     private int _insertTable;
@@ -36,6 +47,18 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
     /// <exception cref="ShellException">The dump failed; the output ends with a comment that says so.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
+        var databases = await session.SendAsync(
+            node => session.Cluster.Client.GetDatabasesAsync(node, session.Database, hasDetails: true, cancellation),
+            cancellation
+        );
+        if (databases is [{ ForeignKeys: false }])
+        {
+            session.Warn(
+                "The database ignores foreign keys, but a dump cannot contain that setting. To keep it, create the target before you "
+                    + "import the dump: CREATE DATABASE name WITH foreign_keys = off"
+            );
+        }
+
         for (var attempt = 1; ; attempt++)
         {
             _schema = await DumpSchema.ReadAsync(session, cancellation);
@@ -83,21 +106,18 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
     private async Task DumpAsync(CancellationToken cancellation)
     {
         List<DumpTable> tables = [.. _schema.StoredTables.Select(table => _schema.ColumnsOf(table.Name, withRowId: true))];
-        List<string> rebuilt = [];
+        _shadows = [];
         List<string> configured = [];
         foreach (var table in _schema.VirtualTables)
         {
             var definition = VirtualTableDefinition.Parse(table.Sql);
             switch (definition)
             {
-                case { IsFullText: true, Content.Length: > 0 }:
-                    rebuilt.Add(table.Name);
+                case { IsFullText: true, Content: not null }:
+                    _shadows.AddRange(_schema.ShadowsOf(table));
                     break;
-                case { IsFullText: true, Content: null } or { Module: "geopoly" }:
+                case { IsFullText: true } or { Module: "geopoly" }:
                     tables.Add(_schema.ColumnsOf(table.Name, withRowId: true, definition.Options("languageid").LastOrDefault()));
-                    break;
-                case { IsFullText: true }:
-                    session.Warn($"The table {table.Name} is contentless (content=''), so its rows are not in the dump.");
                     break;
                 case { Module: "rtree" or "rtree_i32" }:
                     tables.Add(_schema.ColumnsOf(table.Name, withRowId: false));
@@ -115,12 +135,13 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
                     );
             }
 
-            if (definition.Module == "fts5")
+            if (definition is { Module: "fts5", Content: null })
             {
                 configured.Add(table.Name);
             }
         }
 
+        tables.AddRange(_shadows.Select(table => _schema.ColumnsOf(table, withRowId: true)));
         if (_schema.HasSequences)
         {
             tables.Add(new("sqlite_sequence", ["name", "seq"]));
@@ -158,18 +179,12 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
             }
         }
 
-        foreach (var type in new[] { "index", "view", "trigger" })
+        foreach (var type in new[] { "index", "trigger" })
         {
             foreach (var one in _schema.Objects.Where(one => one.Type == type))
             {
                 WriteLine($"{StatementSplitter.CloseComment(one.Sql)};");
             }
-        }
-
-        // After the views, because their content may come from views.
-        foreach (var table in rebuilt)
-        {
-            WriteLine($"INSERT INTO {SqlName.Quote(table)} ({SqlName.Quote(table)}) VALUES ('rebuild');");
         }
 
         foreach (var pragma in (string[])["user_version", "application_id"])
@@ -185,7 +200,12 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
             WriteLine("ANALYZE;");
         }
 
-        WriteLine("PRAGMA foreign_keys=ON;");
+        if (_shadows.Count > 0)
+        {
+            WriteLine("COMMIT;");
+        }
+
+        WriteLine($"{LastStatement};");
     }
 
     /// <summary>
@@ -255,12 +275,23 @@ internal sealed class SqlDump(ShellSession session, TextWriter output)
         }
 
         _hasBegun = true;
-        WriteLine($"-- Database {session.Database}, dumped by distdb shell.");
+        WriteLine($"-- Database {session.Database}{Signature}");
         WriteLine("PRAGMA foreign_keys=OFF;");
-        foreach (var table in _schema.StoredTables.Concat(_schema.VirtualTables))
+        if (_shadows.Count > 0)
         {
-            WriteLine($"{StatementSplitter.CloseComment(table.Sql)};");
+            // Recent versions of sqlite3 allow writes to shadow tables only after exactly these two statements. In our own shell, the
+            // transaction keeps the failure from leaving a part of the dump behind.
+            WriteLine("BEGIN TRANSACTION;");
         }
+
+        // An FTS4 table can take its columns from a view.
+        foreach (var one in _schema.StoredTables.Concat(_schema.Objects.Where(one => one.Type == "view")).Concat(_schema.VirtualTables))
+        {
+            WriteLine($"{StatementSplitter.CloseComment(one.Sql)};");
+        }
+
+        // A new index already has some rows.
+        _shadows.ForEach(table => WriteLine($"DELETE FROM {SqlName.Quote(table)};"));
     }
 
     private void AddRow(int position, SqlValue[] row)
