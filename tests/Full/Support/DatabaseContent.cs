@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using DistDb.Data.Core;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using Microsoft.Data.Sqlite;
@@ -8,14 +9,15 @@ using Microsoft.Data.Sqlite;
 namespace DistDb.Tests.Support;
 
 /// <summary>
-/// All user data in a database file as text lines, to compare two files: the schema, and every row with its rowid and exact values. Unlike
-/// <see cref="ContentHash"/>, this reads virtual tables through their modules, because the same index can be stored in different ways.
+/// All user data in a database file as text lines, to compare two files: the schema, every row with its rowid and exact values, and what
+/// full-text searches find. Unlike <see cref="ContentHash"/>, this reads virtual tables through their modules, because the same index can
+/// be stored in different ways.
 /// </summary>
 internal static class DatabaseContent
 {
     private const string Tables = """
         SELECT list.name, list.type, list.wr, coalesce((SELECT sql FROM sqlite_master WHERE name = list.name AND type = 'table'), '') FROM pragma_table_list AS list
-        WHERE schema = 'main' AND (type IN ('table', 'virtual') OR name LIKE '%\_config' ESCAPE '\' OR name LIKE 'contentless%') AND name NOT LIKE '\_distdb\_%' ESCAPE '\'
+        WHERE schema = 'main' AND (type IN ('table', 'virtual') OR name LIKE '%\_config' ESCAPE '\') AND name NOT LIKE '\_distdb\_%' ESCAPE '\'
             AND (name NOT LIKE 'sqlite\_%' ESCAPE '\' OR name = 'sqlite_sequence')
         """;
 
@@ -31,16 +33,18 @@ internal static class DatabaseContent
         SqliteLibrary.Initialize();
         using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
         var lines = Rows(connection, Definitions).ToList();
-        foreach (var table in ContentHash.Rows(connection, Tables))
+        lines.AddRange(Rows(connection, "SELECT 'header', * FROM pragma_user_version, pragma_application_id"));
+        foreach (var table in ContentHash.Rows(connection, Tables).ToList())
         {
-            // The rows of contentless full-text tables cannot be read.
             var name = (string)table[0];
-            if (
-                ((string)table[3]).Replace(" ", "", StringComparison.Ordinal) is var sql
-                && (sql.Contains("content=''", StringComparison.Ordinal) || sql.Contains("content=\"\"", StringComparison.Ordinal))
-            )
+            if ((string)table[1] == "virtual" && VirtualTableDefinition.Parse((string)table[3]) is { IsFullText: true } index)
             {
-                continue;
+                lines.AddRange(Search(connection, name, index.Module).Select(found => $"{name} finds: {found}"));
+                if (index.Content is not null)
+                {
+                    // Its rows are those of another table, or are not stored.
+                    continue;
+                }
             }
 
             var columns = ContentHash
@@ -69,6 +73,28 @@ internal static class DatabaseContent
 
         lines.Sort(StringComparer.Ordinal);
         return lines;
+    }
+
+    /// <summary>The words of a full-text index, with the rows in which a search finds them.</summary>
+    private static List<string> Search(SqliteConnection connection, string table, string module)
+    {
+        var name = SqlName.Quote(table);
+        if (module == "fts5")
+        {
+            PlainSqlite.Run(
+                connection,
+                $"DROP TABLE IF EXISTS temp.words; CREATE VIRTUAL TABLE temp.words USING fts5vocab(main, {name}, instance)"
+            );
+            return [.. Rows(connection, "SELECT hex(term), doc, col, offset FROM temp.words")];
+        }
+
+        // The words cannot be listed (findings/sqlite-fts4aux-reports-false-damage.sh), so this searches for their first characters.
+        return
+        [
+            .. "abcdefghijklmnopqrstuvwxyz0123456789".SelectMany(first =>
+                Rows(connection, $"SELECT '{first}', docid, matchinfo({name}, 'x') FROM {name} WHERE {name} MATCH '{first}*'")
+            ),
+        ];
     }
 
     /// <summary>Whether rows can be read by rowid. Some virtual tables, such as fts5vocab, have none.</summary>

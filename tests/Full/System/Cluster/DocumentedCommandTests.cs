@@ -28,7 +28,7 @@ public sealed class DocumentedCommandTests : IDisposable
         "docs/performance.md",
     ];
 
-    private static readonly string[] _commandStarts = ["distdb ", "openssl rand -hex 32 >", TokenVariable];
+    private static readonly string[] _commandStarts = ["distdb ", "sqlite3 main.db ", "openssl rand -hex 32 >", TokenVariable];
 
     /// <summary>Other tests start nodes, follow changes, move databases, and restore scheduled backups.</summary>
     private static readonly string[] _testedElsewhere =
@@ -113,6 +113,7 @@ public sealed class DocumentedCommandTests : IDisposable
             .Contain("a lamp");
         (await RunAsync(cluster, """distdb shell --csv -c "SELECT name, age + 1 FROM people" """)).Output.Should().Contain("Ann,42");
         (await RunAsync(cluster, "sqlite3 people.db 'SELECT name, age + 2 FROM people'")).Output.Should().Be("Ann|43\n");
+        (await RunAsync(cluster, "sqlite3 turso.db 'PRAGMA auto_vacuum'")).Output.Should().Be("0\n", "Turso 0.8.4 writes only then");
         (await File.ReadAllTextAsync(Path.Combine(_folder.FullName, "report.csv"))).Should().StartWith("users");
     }
 

@@ -75,7 +75,7 @@ internal static class RoundTripSchemas
                 CREATE TABLE hen (id INTEGER PRIMARY KEY, egg REFERENCES egg);
                 CREATE TABLE egg (id INTEGER PRIMARY KEY, hen REFERENCES hen);
                 INSERT INTO hen VALUES (1, 1);
-                INSERT INTO egg VALUES (1, 1);
+                INSERT INTO egg VALUES (1, 1), (2, 9);
                 """,
             ["full text"] = """
                 CREATE VIRTUAL TABLE plain5 USING fts5(title, body UNINDEXED, tokenize = 'porter unicode61', prefix = '2 3');
@@ -104,6 +104,15 @@ internal static class RoundTripSchemas
                 CREATE VIRTUAL TABLE contentless4 USING fts4(content="", body);
                 INSERT INTO contentless4 (docid, body) VALUES (3, 'only indexed');
                 CREATE VIRTUAL TABLE words4 USING fts4aux(plain4);
+                """,
+            ["full text that differs from its content"] = """
+                CREATE TABLE post (id INTEGER PRIMARY KEY, body);
+                INSERT INTO post VALUES (1, 'published'), (2, 'draft');
+                CREATE VIRTUAL TABLE s USING fts5(body, content=post);
+                INSERT INTO s (rowid, body) VALUES (1, 'published');
+                CREATE VIRTUAL TABLE s_tagged USING fts5(body, tags, content=post);
+                INSERT INTO s_tagged (rowid, body, tags) VALUES (1, 'published', 'news');
+                INSERT INTO s_tagged (s_tagged, rank) VALUES ('rank', 'bm25(1.0, 5.0)');
                 """,
             ["spatial"] = """
                 CREATE VIRTUAL TABLE boxes USING rtree(id, x1, x2, +name, +data BLOB);

@@ -1,9 +1,11 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
+using DistDb.Data.Core;
+using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
 using DistDb.Tools;
+using DistDb.Tools.Shell;
 using Microsoft.Data.Sqlite;
 using SQLitePCL;
 
@@ -11,9 +13,9 @@ namespace DistDb.Tests.System.Tools;
 
 /// <summary>
 /// A database stays unchanged on each path through the tools: backup and restore; the shell's dump loaded into SQLite, with import and with
-/// the shell; and the sqlite3 program's dump loaded with import.
+/// the shell; the sqlite3 program's dump loaded with import; and CSV. Otherwise, the tool has named the difference.
 /// </summary>
-public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode>, IDisposable
+public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode>, IDisposable
 {
     private static int _databaseCount;
 
@@ -24,6 +26,10 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
     public static TheoryData<string> Features =>
         [.. SqlFeatures.All.Where(feature => !feature.IsOfItsTime).Select(feature => feature.Name)];
 
+    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 3, large: 40)];
+
+    public static TheoryData<int> ValueSeeds => [.. TestSize.Seeds(small: 1, large: 3)];
+
     private ProcessCluster Cluster => shared.Cluster;
 
     public void Dispose() => _folder.Delete(recursive: true);
@@ -32,7 +38,7 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
     [MemberData(nameof(Schemas))]
     public async Task All_types_of_tables_survive_a_round_trip(string name)
     {
-        var original = Path.Combine(_folder.FullName, "original.db");
+        var original = PathOf("original.db");
         using (var connection = PlainSqlite.Open(original))
         {
             PlainSqlite.Run(connection, RoundTripSchemas.All[name]);
@@ -42,12 +48,20 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
     }
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(3)]
+    [MemberData(nameof(Seeds))]
+    public async Task Generated_databases_survive_a_round_trip(int seed)
+    {
+        var original = PathOf("original.db");
+        RandomDatabase.Write(original, seed);
+
+        await ShouldSurviveAsync(original, withCsv: true);
+    }
+
+    [Theory]
+    [MemberData(nameof(ValueSeeds))]
     public async Task All_values_survive_a_round_trip(int seed)
     {
-        var original = Path.Combine(_folder.FullName, "original.db");
+        var original = PathOf("original.db");
         using (var connection = PlainSqlite.Open(original))
         {
             PlainSqlite.Run(
@@ -82,7 +96,7 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
     public async Task All_SQLite_features_survive_a_round_trip(string name)
     {
         var feature = SqlFeatures.All.Single(f => f.Name == name);
-        var original = Path.Combine(_folder.FullName, "original.db");
+        var original = PathOf("original.db");
         using (var connection = PlainSqlite.Open(original))
         {
             if (
@@ -109,7 +123,7 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
     [InlineData("v_stat", "fts3(a)")]
     public async Task Dump_has_the_version_and_tables_that_are_named_like_shadow_tables(string table, string module)
     {
-        var (database, copy, dump) = (NewDatabase(), NewDatabase(), Path.Combine(_folder.FullName, "dump.sql"));
+        var (database, copy, dump) = (NewDatabase(), NewDatabase(), PathOf("dump.sql"));
         (await Cluster.Master.PostAsync($$"""{"command":"create_db","database":"{{database}}"}""")).IsOk.Should().BeTrue();
         var script = $"CREATE TABLE {table} AS SELECT 'kept' AS a; CREATE VIRTUAL TABLE v USING {module}; PRAGMA user_version = 7;";
         await RunAsync("shell", "--database", database, "-c", script, "-c", $".dump {dump}");
@@ -119,6 +133,100 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
         (await Cluster.Master.PostAsync($$"""{"command":"query","database":"{{copy}}","query":"{{query}}"}"""))
             .Rows.Should()
             .Be("""[["kept",7]]""");
+    }
+
+    [Fact]
+    public async Task Database_with_orphans_is_imported_with_a_warning_and_keeps_its_foreign_keys()
+    {
+        const string Warning = "*The table \"c\" has 1 row whose foreign key refers to a missing row of \"p\"*";
+        await SqliteProgram.RunAsync(
+            PathOf("old.db"),
+            "CREATE TABLE p(id INTEGER PRIMARY KEY); CREATE TABLE c(p REFERENCES p ON DELETE CASCADE); "
+                + "INSERT INTO p VALUES (1); INSERT INTO c VALUES (1), (9)"
+        );
+        var (file, dump, backup, copy) = (NewDatabase(), NewDatabase(), NewDatabase(), NewDatabase());
+
+        (await RunAsync("import", file, PathOf("old.db"))).Error.Should().Match(Warning).And.NotContain("= off");
+        await RunAsync("shell", "--database", file, "-c", $".dump {PathOf("dump.sql")}", "-c", $".backup {PathOf("backup.db")}");
+        (await RunAsync("import", dump, PathOf("dump.sql"))).Error.Should().Match(Warning);
+        (await RunAsync("restore", backup, "--from", PathOf("backup.db"))).Error.Should().Match(Warning);
+        await RunAsync("shell", "-c", $"CREATE DATABASE {copy} TEMPLATE {file}");
+
+        foreach (var database in (string[])[file, dump, backup, copy])
+        {
+            (await TryRunAsync("shell", "--database", database, "-c", "INSERT INTO c VALUES (8)")).Error.Should().Contain("FOREIGN KEY");
+            (await QueryAsync(database, "DELETE FROM p; SELECT p FROM c")).Should().Be("p 9");
+            (await QueryAsync(database, "PRAGMA foreign_key_check(\"c\")")).Should().EndWith("c,2,p,0");
+        }
+
+        (await Cluster.Master.VerifyAsync(repair: false)).Json.GetProperty("outcome").GetString().Should().Be("equal");
+    }
+
+    [Fact]
+    public async Task Dump_of_a_database_without_foreign_keys_says_how_to_keep_that_setting()
+    {
+        var (database, copy) = (NewDatabase(), NewDatabase());
+        await RunAsync("shell", "-c", $"CREATE DATABASE {database} WITH foreign_keys = off");
+        const string Script = "CREATE TABLE p(id PRIMARY KEY); CREATE TABLE c(p REFERENCES p)";
+
+        var dump = await RunAsync("shell", "--database", database, "-c", Script, "-c", $".dump {PathOf("dump.sql")}");
+
+        dump.Error.Should().Contain("CREATE DATABASE name WITH foreign_keys = off");
+        await RunAsync("shell", "-c", $"CREATE DATABASE {copy} WITH foreign_keys = off");
+        await RunAsync("import", copy, PathOf("dump.sql"));
+        (await QueryAsync(copy, "INSERT INTO c VALUES (9); SELECT p FROM c")).Should().Be("p 9");
+    }
+
+    [Fact]
+    public async Task Dump_that_ends_early_is_not_imported()
+    {
+        var database = NewDatabase();
+        await RunAsync("shell", "-c", $"CREATE DATABASE {database}");
+        var dump = await RunAsync("shell", "--database", database, "-c", "CREATE TABLE t AS SELECT 1", "-c", ".dump");
+        await File.WriteAllTextAsync(PathOf("dump.sql"), dump.Output[..dump.Output.IndexOf("INSERT", StringComparison.Ordinal)]);
+
+        (await TryRunAsync("import", database, PathOf("dump.sql"), "--replace")).Error.Should().Match("*incomplete*Nothing was imported*");
+    }
+
+    /// <summary>The files of sqlite3 3.40.1. Those of macOS have 12 reserved bytes too.</summary>
+    [Theory]
+    [InlineData(".filectrl reserve_bytes 12", false)]
+    [InlineData(".filectrl reserve_bytes 8", true)]
+    [InlineData("PRAGMA encoding = 'UTF-16'", true)]
+    public async Task File_of_another_format_is_converted_or_the_advice_keeps_its_content(string setting, bool isRefused)
+    {
+        const string Script = "CREATE TABLE t(a); INSERT INTO t(rowid, a) VALUES (5, 'Köln'); PRAGMA user_version = 7";
+        (await BashCommand.RunAsync(_folder.FullName, $"sqlite3 app.db \"{setting}\" \"{Script}\"")).ExitCode.Should().Be(0);
+        if (isRefused && setting.StartsWith('.'))
+        {
+            // A checksum at the end of the last page.
+            await File.WriteAllBytesAsync(PathOf("app.db"), [.. (await File.ReadAllBytesAsync(PathOf("app.db")))[..^1], 1]);
+        }
+
+        var database = NewDatabase();
+        var import = await TryRunAsync("import", database, PathOf("app.db"));
+
+        import.ExitCode.Should().Be(isRefused ? ExitCode.Failure : ExitCode.Success, import.Error);
+        if (isRefused)
+        {
+            var advice = import.Error[import.Error.IndexOf("sqlite3 FILE", StringComparison.Ordinal)..].Trim().Replace("FILE", "app.db");
+            (await BashCommand.RunAsync(_folder.FullName, advice)).ExitCode.Should().Be(0);
+            await RunAsync("import", database, PathOf("dump.sql"));
+        }
+
+        (await QueryAsync(database, "SELECT t.rowid AS id, * FROM t, pragma_user_version")).Should().Be("id,a,user_version 5,Köln,7");
+    }
+
+    [Fact]
+    public async Task File_of_the_wrong_kind_gets_the_right_command()
+    {
+        await File.WriteAllTextAsync(PathOf("rows.tsv"), "a\tb\n1\t2\n");
+        await File.WriteAllTextAsync(PathOf("dump.sql"), "CREATE TABLE t(a);");
+
+        (await TryRunAsync("import", "main", PathOf("rows.tsv"))).Error.Should().Contain("CSV needs --table");
+        (await RunAsync("import", "main", PathOf("rows.tsv"), "--table", "tabs")).Error.Should().Contain(@"--separator '\t'");
+        (await TryRunAsync("restore", "main", "--from", PathOf("dump.sql"))).Error.Should().Contain("use 'distdb import'");
+        (await TryRunAsync("import", "main", PathOf("dump.sql"))).Error.Should().Contain("--replace");
     }
 
     [Fact]
@@ -141,20 +249,21 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
     /// <summary>Passes a SQLite file through all tools and compares the results.</summary>
     /// <param name="original">The file.</param>
     /// <param name="module">A required module that the installed sqlite3 program may lack, or null.</param>
-    private async Task ShouldSurviveAsync(string original, string? module = null)
+    /// <param name="withCsv">Whether each table also passes through CSV.</param>
+    private async Task ShouldSurviveAsync(string original, string? module = null, bool withCsv = false)
     {
         var expected = DatabaseContent.Of(original);
 
         var restored = NewDatabase();
-        await RunAsync("restore", restored, "--from", original);
-        await ShouldHoldAsync(restored, expected, "restored from a file");
-        var backup = Path.Combine(_folder.FullName, "backup.db");
+        await RunAsync("import", restored, original);
+        await ShouldHoldAsync(restored, expected, "imported from a file");
+        var backup = PathOf("backup.db");
         await RunAsync("backup", restored, "--to", backup);
         ShouldBe(expected, DatabaseContent.Of(backup), "backed up");
+        await RunAsync("restore", restored, "--from", backup, "--replace");
+        await ShouldHoldAsync(restored, expected, "backed up and restored");
 
-        // Contentless full-text tables cannot be dumped as SQL; the dump reports this.
-        expected = WithoutContentless(expected);
-        var dump = Path.Combine(_folder.FullName, "dump.sql");
+        var dump = PathOf("dump.sql");
         await RunAsync("shell", "--database", restored, "-c", $".dump {dump}");
         var isKnownToProgram =
             module is null
@@ -163,8 +272,8 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
         {
             var (loadCode, loadOutput) = await BashCommand.RunAsync(_folder.FullName, "sqlite3 -bail loaded.db < dump.sql");
             loadCode.Should().Be(0, loadOutput);
-            var loaded = DatabaseContent.Of(Path.Combine(_folder.FullName, "loaded.db"));
-            ShouldBe(expected, WithoutContentless(loaded), "dumped, and loaded by sqlite3");
+            var loaded = DatabaseContent.Of(PathOf("loaded.db"));
+            ShouldBe(expected, loaded, "dumped, and loaded by sqlite3");
         }
 
         var imported = NewDatabase();
@@ -176,8 +285,22 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
             _folder.FullName,
             $"distdb shell --url {Cluster.Master.Address} --database {typed} < dump.sql"
         );
-        exitCode.Should().Be(0, output);
-        await ShouldHoldAsync(typed, expected, "dumped, and loaded by the shell");
+        if (HasIndexWithoutText(original))
+        {
+            // Clients cannot write to the inner tables of an index.
+            output.Should().Contain($"distdb import {typed} FILE");
+            (await ReadAsync(typed, DatabaseContent.Of)).Should().Equal("\"header\" | 0 | 0");
+        }
+        else
+        {
+            exitCode.Should().Be(0, output);
+            await ShouldHoldAsync(typed, expected, "dumped, and loaded by the shell");
+        }
+
+        if (withCsv)
+        {
+            await ShouldSurviveCsvAsync(original, restored);
+        }
 
         if (isKnownToProgram)
         {
@@ -190,21 +313,72 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
         }
     }
 
+    private static bool HasIndexWithoutText(string path)
+    {
+        using var connection = PlainSqlite.Open(path);
+        return PlainSqlite
+            .Texts(connection, "SELECT sql FROM sqlite_master WHERE type = 'table' AND rootpage = 0")
+            .Exists(sql => VirtualTableDefinition.Parse(sql).Content is not null);
+    }
+
+    /// <summary>Exports each table, follows the advice of the export, and imports the rows into a table of the same definition.</summary>
+    private async Task ShouldSurviveCsvAsync(string original, string source)
+    {
+        using var file = PlainSqlite.Open(original);
+        var (target, csv) = (NewDatabase(), PathOf("rows.csv"));
+        await RunAsync("shell", "-c", $"CREATE DATABASE {target} WITH foreign_keys = off");
+        const string Tables = """
+            SELECT name, sql FROM sqlite_master
+            WHERE name IN (SELECT name FROM pragma_table_list WHERE type = 'table') AND name NOT LIKE 'sqlite%'
+            """;
+        foreach (var (table, definition) in PlainSqlite.Read(file, Tables, row => (row.GetString(0), row.GetString(1))).ToList())
+        {
+            var export = await RunAsync("shell", "--database", source, "--csv", "-c", $"SELECT * FROM {SqlName.Quote(table)}");
+            await File.WriteAllTextAsync(csv, export.Output);
+            var warnings = PlainSqlite
+                .Texts(file, $"SELECT name FROM pragma_table_xinfo({SqlLiteral.Of(SqlValue.From(table))})")
+                .ToDictionary(
+                    column => column,
+                    column => export.Error.Split('\n').SingleOrDefault(line => line.Contains($"column {SqlName.Quote(column)} ")) ?? ""
+                );
+            var options = warnings.SelectMany(one =>
+                ((string[])["--base64", "--text"]).Where(one.Value.Contains).Select(option => $"{option}={one.Key}")
+            );
+            var lost = warnings.Where(one => one.Value.Contains(".dump")).Select(one => one.Key).ToList();
+
+            await RunAsync("shell", "--database", target, "-c", definition);
+            var import = await TryRunAsync(["import", target, csv, $"--table={table}", .. options]);
+            if (lost.Count > 0 && import.Error.Contains("Nothing was imported"))
+            {
+                continue;
+            }
+
+            import.ExitCode.Should().Be(ExitCode.Success, import.Error);
+            var kept = warnings.Keys.Except(lost.Count > 0 ? [.. lost, "computed"] : []).Select(SqlName.Quote);
+            var values = kept.Select(column => $" || ' ' || typeof({column}) || hex({column}) || quote({column})");
+            var query = $"SELECT 'row'{string.Concat(values)} FROM {SqlName.Quote(table)} ORDER BY 1";
+            var actual = await ReadAsync(target, path =>
+            {
+                using var copy = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
+                return PlainSqlite.Texts(copy, query);
+            });
+            ShouldBe(PlainSqlite.Texts(file, query), actual, $"{definition} passes through CSV");
+        }
+
+        await RunAsync("shell", "-c", $"DROP DATABASE {target}");
+    }
+
     /// <summary>The sqlite3 program loses some data, such as text after a NUL, so its own dump may fail to load.</summary>
     private async Task ShouldImportDumpOfProgramAsync()
     {
         var foreign = NewDatabase();
-        var script = Path.Combine(_folder.FullName, "sqlite3.sql");
+        var script = PathOf("sqlite3.sql");
         var (exitCode, output) = await BashCommand.RunAsync(_folder.FullName, "sqlite3 original.db .dump > sqlite3.sql");
         exitCode.Should().Be(0, output);
-        if (Load(script, Path.Combine(_folder.FullName, "expected.db")) is not { } error)
+        if (Load(script, PathOf("expected.db")) is not { } error)
         {
             await RunAsync("import", foreign, script);
-            await ShouldHoldAsync(
-                foreign,
-                DatabaseContent.Of(Path.Combine(_folder.FullName, "expected.db")),
-                "dumped by sqlite3 and imported"
-            );
+            await ShouldHoldAsync(foreign, DatabaseContent.Of(PathOf("expected.db")), "dumped by sqlite3 and imported");
         }
         else
         {
@@ -214,7 +388,7 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
             var import = await FakeCluster.RunToolAsync("import", foreign, script, "--url", Cluster.Master.Address.ToString());
             if (isLoaded)
             {
-                import.Error.Should().BeEmpty();
+                import.ExitCode.Should().Be(ExitCode.Success, import.Error);
             }
             else
             {
@@ -254,27 +428,34 @@ public sealed partial class RoundTripTests(SharedNode shared) : IClassFixture<Sh
 
     private static string NewDatabase() => string.Create(CultureInfo.InvariantCulture, $"trip{Interlocked.Increment(ref _databaseCount)}");
 
-    private async Task RunAsync(params string[] arguments)
+    private string PathOf(string file) => Path.Combine(_folder.FullName, file);
+
+    /// <summary>Runs a script in the shell, and returns its lines of CSV, separated by spaces.</summary>
+    private async Task<string> QueryAsync(string database, string sql) =>
+        (await RunAsync("shell", "--database", database, "--csv", "-c", sql)).Output.Trim().ReplaceLineEndings(" ");
+
+    private Task<ToolResult> TryRunAsync(params string[] arguments) =>
+        FakeCluster.RunToolAsync([.. arguments, "--url", Cluster.Master.Address.ToString()]);
+
+    private async Task<ToolResult> RunAsync(params string[] arguments)
     {
-        var result = await FakeCluster.RunToolAsync([.. arguments, "--url", Cluster.Master.Address.ToString()]);
+        var result = await TryRunAsync(arguments);
         result.ExitCode.Should().Be(ExitCode.Success, result.Error);
+        return result;
     }
 
-    [GeneratedRegex("^contentless[45]_.*: ")]
-    private static partial Regex ContentlessRow();
+    private async Task ShouldHoldAsync(string database, IReadOnlyList<string> expected, string way) =>
+        ShouldBe(expected, await ReadAsync(database, DatabaseContent.Of), way);
 
-    private async Task ShouldHoldAsync(string database, IReadOnlyList<string> expected, string way)
+    /// <summary>Reads the master's file of a database.</summary>
+    private async Task<T> ReadAsync<T>(string database, Func<string, T> read)
     {
         // After a linearizable read, this node's file contains all writes.
         (await Cluster.Master.PostAsync($$"""{"command":"query","database":"{{database}}","query":"SELECT 1","consistency":"strong"}"""))
             .IsOk.Should()
             .BeTrue();
-        var actual = DatabaseContent.Of(Cluster.Master.PathOf(database));
-        ShouldBe(expected, expected.Any(ContentlessRow().IsMatch) ? actual : WithoutContentless(actual), way);
+        return read(Cluster.Master.PathOf(database));
     }
-
-    private static IReadOnlyList<string> WithoutContentless(IReadOnlyList<string> lines) =>
-        [.. lines.Where(line => !ContentlessRow().IsMatch(line))];
 
     private static void ShouldBe(IReadOnlyList<string> expected, IReadOnlyList<string> actual, string way)
     {
