@@ -148,6 +148,11 @@ internal sealed partial class UsabilityCheck(Connection connection)
         {
             return attempt(sql) is { } error && !connection.Limit.IsCancelled ? (authorizer.Refusal ?? error).TrimEnd('.') : null;
         }
+        catch (StorageFailedException) when (authorizer.Refusal is { } refusal)
+        {
+            // Internal statements are never refused otherwise, so the connection takes SQLITE_AUTH for a failure of the storage.
+            return refusal.TrimEnd('.');
+        }
         finally
         {
             connection.Limit.Disarm();
