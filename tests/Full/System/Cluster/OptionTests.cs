@@ -99,7 +99,9 @@ public sealed class OptionTests : IDisposable
             "lamp"
         );
         await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "items.csv"), "id;name\n2;chair\n");
-        await ShouldPrintAsync("import main {folder}/items.csv --table items --separator ;", "1 rows.");
+        await ShouldPrintAsync("import main {folder}/items.csv --table items --separator ; --text name", "1 rows.");
+        await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "photos.csv"), "photo\nAP8=\n");
+        await ShouldPrintAsync("import main {folder}/photos.csv --table photos --base64 photo", "1 rows.");
         await ShouldPrintAsync("send-dummy --count 3 --concurrency 2 --to 1 --prefix option --retry-for 20", "3");
         await ShouldPrintAsync("shell --database main --consistency strong --command \"SELECT name FROM items\"", "chair");
         await ShouldPrintAsync("shell --command \"SELECT count(*) AS n FROM users WHERE username LIKE 'option%'\" --csv", "n\r\n6");

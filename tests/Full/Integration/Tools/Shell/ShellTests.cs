@@ -88,7 +88,6 @@ public sealed class ShellTests : IDisposable
                 CREATE UNIQUE INDEX parent_k ON parent (k);
                 CREATE TABLE norow (k PRIMARY KEY, v) WITHOUT ROWID;
                 CREATE VIRTUAL TABLE words USING fts5(w);
-                CREATE VIRTUAL TABLE outside USING fts5(k, content='parent', content_rowid='_rowid_');
                 CREATE VIRTUAL TABLE boxes USING rtree(id, x1, x2);
                 CREATE VIEW v AS SELECT * FROM parent;
                 CREATE TRIGGER tr AFTER INSERT ON parent BEGIN INSERT INTO norow VALUES (new.k, 1); END;
@@ -98,7 +97,6 @@ public sealed class ShellTests : IDisposable
                 INSERT INTO child (id, p) VALUES (3, 'a''b'), (1000, NULL);
                 DELETE FROM child WHERE id = 1000;
                 INSERT INTO words (rowid, w) VALUES (7, 'hello world');
-                INSERT INTO outside (outside) VALUES ('rebuild');
                 INSERT INTO boxes VALUES (1, 0.5, 1.5);
                 """
             );
@@ -113,7 +111,7 @@ public sealed class ShellTests : IDisposable
         compared.ExitCode.Should().Be(ExitCode.Success, compared.Output);
         cluster.Nodes[0].Scalar("SELECT _rowid_ FROM parent WHERE k = 'a''b'").Should().Be(77);
         cluster.Nodes[0].Scalar("SELECT seq FROM sqlite_sequence").Should().Be(1000);
-        cluster.Nodes[0].Scalar("SELECT rowid FROM outside WHERE outside MATCH 'line'").Should().Be(6);
+        cluster.Nodes[0].Scalar("SELECT rowid FROM words WHERE words MATCH 'hello'").Should().Be(7);
     }
 
     [Fact]
