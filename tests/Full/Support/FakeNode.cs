@@ -72,6 +72,9 @@ internal sealed class FakeNode : IAsyncDisposable
                 ApiJsonContext.Default.MembersAnswer
             )
         );
+        host.MapGet("/databases", () =>
+            Results.Json(new([new("main", 0, ForeignKeys: true, null, [])], 1, null, 0, Id), ApiJsonContext.Default.DatabasesAnswer)
+        );
         host.MapPost("/query", AnswerAsync);
         host.UseWebSockets();
         host.MapGet(Frame.Path, AcceptCallsAsync);
