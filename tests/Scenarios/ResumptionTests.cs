@@ -302,20 +302,54 @@ public sealed class ResumptionTests
     }
 
     [Scenario]
-    public async Task A_silent_node_delays_others_only_once_and_loses_only_the_transaction_with_the_lock()
+    public async Task Long_transactions_of_a_silent_node_do_not_each_delay_the_other_writers()
+    {
+        await using var cluster = await StartWithDefaultLimitsAsync();
+        List<Transaction> concurrent = [];
+        while (concurrent.Count < 4)
+        {
+            concurrent.Add(await BeginAsync(cluster, _immediate with { Mode = TransactionMode.Concurrent }, "INSERT INTO t VALUES (1)"));
+            for (var count = 0; count < 100; count++)
+            {
+                await RunAsync(concurrent[^1], "DELETE FROM t WHERE 0");
+            }
+        }
+
+        // They are so long that their next statements need the write lock.
+        using var holder = cluster[2].Transactions.Open(_immediate, out _)!;
+        (await holder.BeginAsync(_limit, default)).Should().BeNull();
+        var statements = concurrent.ConvertAll(transaction => transaction.RunAsync(ScenarioCluster.Sql("SELECT 1"), _limit, default));
+        await cluster.UntilAsync(() => cluster[0].Monitor.View.Queue.LeaderWrites == concurrent.Count, "they wait for the lock");
+
+        cluster.Network.CutOff(1);
+        holder.Dispose();
+
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.9), cluster.Time);
+        cluster.Network.Heal();
+        await Task.WhenAll(statements);
+        concurrent.ForEach(transaction => transaction.Dispose());
+    }
+
+    [ScenarioTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_silent_node_delays_others_only_once_and_loses_only_the_transaction_with_the_lock(bool canSend)
     {
         await using var cluster = await StartWithDefaultLimitsAsync();
         using var holder = await BeginAsync(cluster, _immediate, Increment);
         var waiting = await QueueIncrementsAsync(cluster, 5);
 
-        cluster.Network.CutOff(1);
-        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.9), cluster.Time);
-        cluster.Network.Heal();
+        using (cluster.Network.Drop(letter => letter.To == 1 || (letter.From == 1 && !canSend)))
+        {
+            await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.9), cluster.Time);
+            await Task.Delay(TimeSpan.FromSeconds(0.3), cluster.Time);
+            await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.1), cluster.Time);
+        }
 
         await waiting;
         var result = await holder.CommitAsync(_limit, default);
         result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.TransactionLost);
-        (await ValuesAsync(cluster)).Should().Equal(6);
+        (await ValuesAsync(cluster)).Should().Equal(7);
     }
 
     [Scenario]

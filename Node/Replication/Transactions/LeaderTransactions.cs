@@ -47,6 +47,9 @@ internal sealed class LeaderTransactions(
 
     // Until when each node counts as alive because of its last new request. A repeated one does not count: its node may hear nothing.
     private readonly Dictionary<NodeId, Deadline> _activeUntil = [];
+
+    // The nodes that have lost a transaction by their silence, until they respond again. They must not delay all writers once more.
+    private readonly HashSet<NodeId> _failed = [];
     private readonly ConflictQueues _conflicts = new(runtime.Time);
 
     // What the current event does once it has released the lock, because that wakes other threads.
@@ -160,6 +163,8 @@ internal sealed class LeaderTransactions(
                     Abort(transaction, refusal);
                 }
             }
+
+            _failed.RemoveWhere(node => !OriginOf(node).IsSilent);
 
             // A lane may also give up its entry without a step for that, for example before a repair.
             _all.Values.Where(t => t.Stage is Withheld).ToList().ForEach(AnswerIfDecided);
@@ -561,6 +566,12 @@ internal sealed class LeaderTransactions(
                 return;
             }
 
+            if (_failed.Contains(from) && request.Resumption is null)
+            {
+                // The node may be able to send, but not to receive. It repeats the request until it is answered.
+                return;
+            }
+
             if (Refusal(start) is { } refusal)
             {
                 Reply(from, new(request.Term, request.Transaction, request.Number, IsOver: true, null, refusal));
@@ -761,36 +772,43 @@ internal sealed class LeaderTransactions(
         }
     }
 
-    /// <summary>
-    /// Whether the client's node has failed. A restarted node no longer knows the transaction. A node that does not respond may come back,
-    /// so it keeps the transaction until others wait for it.
-    /// </summary>
-    private bool HasLostOrigin(LeaderTransaction transaction)
+    /// <summary>Whether the client's node was restarted, so that it no longer knows the transaction.</summary>
+    private bool HasRestartedOrigin(LeaderTransaction transaction)
     {
-        var origin = OriginOf(transaction.Origin);
+        var incarnation = OriginOf(transaction.Origin).Incarnation;
         if (transaction.Incarnation == 0)
         {
-            transaction.Incarnation = origin.Incarnation;
+            transaction.Incarnation = incarnation;
         }
 
-        var wasRestarted = origin.Incarnation != 0 && origin.Incarnation != transaction.Incarnation;
-
-        // A node confirms no entries during a slow sync, or just after its start, but its transactions continue. If all of them have
-        // been waiting for the lock, it has had no reason to send a request either, so it needs time to react to the grant.
-        var isActive = _activeUntil.TryGetValue(transaction.Origin, out var until) && !until.HasPassed;
-        var isOverdue = transaction.IsWaitingForClient && runtime.Time.GetElapsedTime(transaction.AnsweredAt) >= origin.SilenceMax;
-        return wasRestarted || (origin.IsSilent && !isActive && isOverdue && IsAwaited(transaction));
+        return incarnation != 0 && incarnation != transaction.Incarnation;
     }
 
     /// <summary>
-    /// Forgets the transactions that wait behind one whose node has failed, and come from the same node. Each of them would otherwise get
-    /// the lock and delay all writers again. It is as if their first requests had been lost: if the node returns, it repeats them.
+    /// Whether others wait for a transaction whose node does not respond. That node may come back, so it keeps all other transactions.
     /// </summary>
-    private void ForgetWaitersBehind(LeaderTransaction lost) =>
-        _byDatabase
-            .GetValueOrDefault(lost.Start.Database)
-            ?.Open.FindAll(t => t is { Content: null, Stage: Waiting { Request.Start: not null } } && t != lost && t.Origin == lost.Origin)
+    private bool IsBlockingInSilence(LeaderTransaction transaction)
+    {
+        // A node confirms no entries during a slow sync, or just after its start, but its transactions continue. If all of them have
+        // been waiting for the lock, it has had no reason to send a request either, so it needs time to react to the grant.
+        var origin = OriginOf(transaction.Origin);
+        var isActive = _activeUntil.TryGetValue(transaction.Origin, out var until) && !until.HasPassed;
+        var isOverdue = transaction.IsWaitingForClient && runtime.Time.GetElapsedTime(transaction.AnsweredAt) >= origin.SilenceMax;
+        return origin.IsSilent && !isActive && (isOverdue || _failed.Contains(transaction.Origin)) && IsAwaited(transaction);
+    }
+
+    /// <summary>
+    /// Treats the node of a transaction as failed. Its further transactions now end as soon as they block others, so those that have not
+    /// begun are forgotten instead. It is as if their first requests had been lost: they begin when the node returns and repeats them.
+    /// </summary>
+    private void GiveUpOnOrigin(LeaderTransaction lost)
+    {
+        _failed.Add(lost.Origin);
+        _all.Values.Where(t => t != lost && t.Origin == lost.Origin)
+            .Where(t => t is { Content: null, Stage: Waiting { Request: { Start: not null, Resumption: null } } })
+            .ToList()
             .ForEach(t => End(t, null));
+    }
 
     private void NoteActive(NodeId node) => _activeUntil[node] = runtime.Time.DeadlineAfter(limits.OriginSilenceMax / 2);
 
@@ -808,9 +826,14 @@ internal sealed class LeaderTransactions(
 
     private void ExpireIfDue(LeaderTransaction transaction)
     {
-        if (HasLostOrigin(transaction))
+        var isBlocking = IsBlockingInSilence(transaction);
+        if (isBlocking)
         {
-            ForgetWaitersBehind(transaction);
+            GiveUpOnOrigin(transaction);
+        }
+
+        if (isBlocking || HasRestartedOrigin(transaction))
+        {
             Expire(
                 transaction,
                 new(
