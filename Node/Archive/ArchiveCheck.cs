@@ -14,8 +14,8 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
 {
     private Guid? _checked;
 
-    // The segments of a timeline while this node has not reached all of them. With a new list each time, a lagging node never would.
-    private (Guid Timeline, List<ArchiveSegment> Segments)? _awaited;
+    // What remains to be compared while this node has not reached it. With a new list each time, a lagging node never would.
+    private (Guid Timeline, Queue<NodeArchive> Archives)? _remaining;
 
     /// <summary>The cluster's timeline if the node may archive under it; otherwise null.</summary>
     public Timeline? Timeline => guard.Current is { } current && current.Id == _checked ? current : null;
@@ -31,24 +31,32 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
         }
 
         using var downloads = OpenDownloads(cancellationToken);
-        var segments = _awaited?.Timeline == current.Id ? _awaited.Value.Segments : List(downloads, ArchiveSegment.NameStartOf(current.Id));
-        _awaited = null;
-
-        // The segments of other nodes count too. This node may have been stopped before it had archived any of the abandoned writes.
-        foreach (var ofNode in segments.GroupBy(segment => segment.Node).OrderBy(group => group.Key.Value))
+        if (_remaining?.Timeline != current.Id)
         {
-            switch (await ContainsAsync([.. ofNode], ofNode.Max(segment => segment.Last), downloads, cancellationToken))
+            // The segments of other nodes count too. This node may have been stopped before it had archived any of the abandoned writes.
+            var found =
+                from segment in List(downloads, ArchiveSegment.NameStartOf(current.Id))
+                orderby segment.Node.Value
+                group segment by segment.Node into segments
+                let newest = segments.MaxBy(segment => segment.Last)
+                select new NodeArchive([.. segments], newest, LastWriteIn(newest, newest.Last, downloads));
+            _remaining = (current.Id, new(found));
+        }
+
+        for (var archives = _remaining.Value.Archives; archives.TryPeek(out var archive); archives.Dequeue())
+        {
+            switch (await guard.ContainsAsync(archive.Newest.Last.Value, archive.LastWrite, cancellationToken))
             {
                 case null:
-                    _awaited = (current.Id, segments);
                     return;
                 case false:
-                    await BranchAsync(current, [.. ofNode], downloads, cancellationToken);
+                    _remaining = null;
+                    await BranchAsync(current, archive, downloads, cancellationToken);
                     return;
             }
         }
 
-        _checked = current.Id;
+        (_checked, _remaining) = (current.Id, null);
     }
 
     /// <summary>
@@ -67,39 +75,25 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
     }
 
     /// <summary>Begins a new timeline after the last entry that the log has in common with the segments of one node.</summary>
-    private async Task BranchAsync(
-        Timeline current,
-        List<ArchiveSegment> segments,
-        ArchiveDownloads downloads,
-        CancellationToken cancellationToken
-    )
+    private async Task BranchAsync(Timeline current, NodeArchive archive, ArchiveDownloads downloads, CancellationToken cancellationToken)
     {
         // Once two logs differ, they never agree again, so a binary search finds their last common entry.
-        var newest = segments.MaxBy(segment => segment.Last)!;
+        var (segments, newest, _) = archive;
         var (common, different) = (Math.Min(guard.BaseIndex, newest.Last.Value - 1), newest.Last.Value);
         while (different - common > 1)
         {
             var middle = common + ((different - common) / 2);
-            var isCommon = await ContainsAsync(segments, new(middle), downloads, cancellationToken) == true;
-            (common, different) = isCommon ? (middle, different) : (common, middle);
+            (common, different) = await ContainsAsync(new(middle)) == true ? (middle, different) : (common, middle);
         }
 
         await guard.BranchAsync(current, common, newest.Location, cancellationToken);
-    }
 
-    /// <summary>
-    /// Whether the log has the same writes as some segments up to an entry; null if this node cannot tell yet. An entry that the segments
-    /// lack counts as different. That only makes the branch earlier than it had to be.
-    /// </summary>
-    private async Task<bool?> ContainsAsync(
-        List<ArchiveSegment> segments,
-        LogIndex index,
-        ArchiveDownloads downloads,
-        CancellationToken cancellationToken
-    ) =>
-        segments.Find(segment => segment.First.Previous <= index && index <= segment.Last) is { } segment
-            ? await guard.ContainsAsync(index.Value, LastWriteIn(segment, index, downloads), cancellationToken)
-            : false;
+        // An entry that the archive lacks counts as different. That only makes the branch earlier than it had to be.
+        async Task<bool?> ContainsAsync(LogIndex index) =>
+            segments.Find(segment => segment.First.Previous <= index && index <= segment.Last) is { } segment
+                ? await guard.ContainsAsync(index.Value, LastWriteIn(segment, index, downloads), cancellationToken)
+                : false;
+    }
 
     /// <summary>Null if the segment cannot be used, for example without its key. That must not stop the archive for ever.</summary>
     private static long? LastWriteIn(ArchiveSegment segment, LogIndex index, ArchiveDownloads downloads)
@@ -131,4 +125,7 @@ internal sealed class ArchiveCheck(LogArchiveOptions options, NodeId node, ITime
 
     private List<ArchiveSegment> List(ArchiveDownloads downloads, string start) =>
         options.Location is null && !Directory.Exists(options.Folder) ? [] : downloads.List(options.Target, start).Segments;
+
+    /// <summary>The segments that one node has written, and the checksum of the last write in them.</summary>
+    private sealed record NodeArchive(List<ArchiveSegment> Segments, ArchiveSegment Newest, long? LastWrite);
 }
