@@ -13,6 +13,9 @@ internal sealed class CheckedExecution(DistDbConnection connection, DatabaseAnsw
     private readonly ForeignKeyCheck _keys = new(connection);
     private readonly List<MigrationStep> _unsent = [];
 
+    // The views and triggers of the current file whose names can be checked only when a later statement has created what they use.
+    private readonly List<MigrationStep> _unchecked = [];
+
     // The tables in which an INSERT only adds rows. Without this, each row of a seed file would need its own requests.
     private readonly HashSet<string> _plainTables = [];
     private Enforcement _enforcement = database.ForeignKeys ? Enforcement.Enforced : Enforcement.OffInDatabase;
@@ -43,6 +46,7 @@ internal sealed class CheckedExecution(DistDbConnection connection, DatabaseAnsw
             checksEnd |= await _keys.TryAcceptOrphansAsync(cancellation);
         }
 
+        _unchecked.Clear();
         foreach (var step in steps)
         {
             await RunAsync(step, cancellation);
@@ -70,10 +74,11 @@ internal sealed class CheckedExecution(DistDbConnection connection, DatabaseAnsw
             _plainTables.Clear();
         }
 
+        var isChecked = true;
         if (NameCheck.NeedsTrial(statement.Statement))
         {
             await SendAsync(cancellation);
-            await NameCheck.RunTrialAsync(connection, step, cancellation);
+            isChecked = await NameCheck.RunTrialAsync(connection, step, isRepeated: false, cancellation);
         }
 
         var guards = await FindGuardsAsync(statement, cancellation);
@@ -99,6 +104,18 @@ internal sealed class CheckedExecution(DistDbConnection connection, DatabaseAnsw
         {
             await _keys.ForgetMendedAsync(cancellation);
             await RequireParentsAsync(step.Place, cancellation);
+        }
+
+        // At once, because a later statement may rename a column, which SQLite also changes in the stored definitions.
+        foreach (var definition in statement.Statement.FirstWord == "CREATE" ? _unchecked.ToList() : [])
+        {
+            await SendAsync(cancellation);
+            _ = await NameCheck.RunTrialAsync(connection, definition, isRepeated: true, cancellation) && _unchecked.Remove(definition);
+        }
+
+        if (!isChecked)
+        {
+            _unchecked.Add(step);
         }
     }
 

@@ -30,14 +30,29 @@ internal static class NameCheck
         && QuotedNames.MakeStrict(statement.Sql) != statement.Sql;
 
     /// <summary>Executes such a definition with backquotes in the connection's transaction, compiles a use of it, and undoes it.</summary>
+    /// <param name="connection">Has the transaction.</param>
+    /// <param name="step">The definition.</param>
+    /// <param name="isRepeated">Whether the definition itself has been executed since the first trial.</param>
+    /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>False if its names are still unchecked, because it uses something that does not exist yet.</returns>
     /// <exception cref="MigrationException">A name in double quotes is not a column, or the definition is not allowed.</exception>
     /// <exception cref="DistDbException">A request failed.</exception>
-    public static async Task RunTrialAsync(DistDbConnection connection, MigrationStep step, CancellationToken cancellation)
+    public static async Task<bool> RunTrialAsync(
+        DistDbConnection connection,
+        MigrationStep step,
+        bool isRepeated,
+        CancellationToken cancellation
+    )
     {
-        var definition = step.Statement.Statement;
+        var (definition, isChecked) = (step.Statement.Statement, true);
         await connection.QueryAsync("SAVEPOINT trial", cancellation);
         try
         {
+            if (isRepeated && KindOf(definition) is { } created && TakeName(definition, after: created) is { } name)
+            {
+                await connection.QueryAsync($"DROP {created} IF EXISTS {SqlName.Quote(name)}", cancellation);
+            }
+
             await connection.QueryAsync(QuotedNames.MakeStrict(definition.Sql), cancellation);
             if (await FindUseAsync(connection, definition, cancellation) is { } use)
             {
@@ -47,6 +62,7 @@ internal static class NameCheck
         catch (DistDbException e) when (e.Code == ErrorCodes.SqlError && FindAdvice(e, definition.Sql) is null)
         {
             // A view or a trigger may use a table that is created later. The real statement reports any fault of the definition itself.
+            isChecked = KindOf(definition) is null;
         }
         catch (DistDbException e)
         {
@@ -55,6 +71,7 @@ internal static class NameCheck
 
         await connection.QueryAsync("ROLLBACK TO trial", cancellation);
         await connection.QueryAsync("RELEASE trial", cancellation);
+        return isChecked;
     }
 
     /// <summary>Returns what to do if an error is about a name that a statement has in double quotes; otherwise null.</summary>
@@ -80,17 +97,27 @@ internal static class NameCheck
             ? statement.FirstWords(3).Skip(1).FirstOrDefault(word => word is not ("TEMP" or "TEMPORARY" or "UNIQUE"))
             : null;
 
-    /// <summary>A statement that reads a new view, or fires a new trigger; null for other definitions.</summary>
-    private static async Task<string?> FindUseAsync(DistDbConnection connection, BoundStatement definition, CancellationToken cancellation)
+    /// <summary>The name that follows a keyword and an optional <c>IF NOT EXISTS</c>; null if the keyword is missing.</summary>
+    private static string? TakeName(BoundStatement definition, string after)
     {
-        var (kind, tokens) = (KindOf(definition), new SqlTokens(definition.Sql));
-        if (kind is null || !tokens.SkipPast(kind == "VIEW" ? kind : "ON"))
+        var tokens = new SqlTokens(definition.Sql);
+        if (!tokens.SkipPast(after))
         {
             return null;
         }
 
         _ = tokens.TakeKeyword("IF") && tokens.SkipPast("EXISTS");
-        var table = TableWrite.TakeTable(tokens);
+        return TableWrite.TakeTable(tokens);
+    }
+
+    /// <summary>A statement that reads a new view, or fires a new trigger; null for other definitions.</summary>
+    private static async Task<string?> FindUseAsync(DistDbConnection connection, BoundStatement definition, CancellationToken cancellation)
+    {
+        if (KindOf(definition) is not { } kind || TakeName(definition, after: kind == "VIEW" ? kind : "ON") is not { } table)
+        {
+            return null;
+        }
+
         const string AssignAll = """SELECT group_concat(format('"%w" = NULL', name)) FROM pragma_table_info(?)""";
         return (kind == "VIEW" ? "SELECT" : SchemaCompiler.EventOf(definition.Sql)) switch
         {

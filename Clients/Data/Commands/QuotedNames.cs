@@ -25,17 +25,22 @@ internal static class QuotedNames
         var text = sql.ToCharArray();
         for (var tokens = new SqlTokens(sql); !tokens.AtEnd; tokens.Take())
         {
-            // Such a name can mean a column of a subquery that is named after its expression, such as count("a").
-            if (tokens.Current.Kind == SqlTokenKind.Name && tokens.Current.Text.Contains('"'))
+            // This name can mean a column of a subquery that is named after its expression, such as count("a").
+            if (
+                tokens.Current is (SqlTokenKind.Name, var name)
+                && name.Contains('"')
+                && sql.Contains(name, StringComparison.OrdinalIgnoreCase)
+            )
             {
                 return sql;
             }
 
-            // A backquote within or beside the name would have another meaning afterwards.
+            // A quote within the name, or a backquote next to it, would have another meaning afterwards.
             var (start, end) = (tokens.CurrentRange.Start.Value, tokens.CurrentRange.End.Value);
             if (
                 tokens.Current.Kind == SqlTokenKind.Name
                 && sql[start] == '"'
+                && !tokens.Current.Text.Contains('"')
                 && !sql.AsSpan(Math.Max(0, start - 1)..Math.Min(sql.Length, end + 1)).Contains('`')
             )
             {

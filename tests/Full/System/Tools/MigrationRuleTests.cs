@@ -27,6 +27,9 @@ public sealed class MigrationRuleTests(SharedNode shared) : IClassFixture<Shared
     [InlineData("""DELETE FROM t WHERE "a" <> 'keep'""")]
     [InlineData("""WITH n AS (SELECT "a" AS x FROM t) UPDATE t SET b = (SELECT x FROM n)""")]
     [InlineData("""SELECT "a" FROM t""")]
+    [InlineData("""UPDATE t SET b = "{""x"":1}" WHERE "a" <> 'keep'""")]
+    [InlineData("""CREATE VIEW v AS SELECT "a" FROM n; CREATE TABLE n(c); DELETE FROM t WHERE b NOT IN (SELECT * FROM v)""")]
+    [InlineData("""CREATE TRIGGER g AFTER INSERT ON t BEGIN DELETE FROM n; DELETE FROM t WHERE "a" <> ''; END; CREATE TABLE n(c)""")]
     [InlineData("""CREATE TABLE n AS SELECT "a" FROM t""")]
     [InlineData("""CREATE TABLE n("b" CHECK ("a" <> ''))""")]
     [InlineData("""CREATE INDEX "i" ON "t" ("a")""")]
@@ -42,6 +45,22 @@ public sealed class MigrationRuleTests(SharedNode shared) : IClassFixture<Shared
         (await _shops.MigrateAsync(Failure)).Should().Match("1.sql:2: *no such column: a*single quotes*");
 
         (await _shops.QueryAsync("SELECT t.a FROM t")).Should().Be("a,keep");
+    }
+
+    [Fact]
+    public async Task A_view_may_precede_its_table_whose_column_is_renamed_later()
+    {
+        await _shops.CreateAsync("a");
+        _shops.Write(
+            "1.sql",
+            """
+            CREATE VIEW v AS SELECT "a" FROM n; CREATE TABLE n(a); INSERT INTO n VALUES (7); ALTER TABLE n RENAME a TO b; CREATE TABLE m(a)
+            """
+        );
+
+        await _shops.MigrateAsync(Success);
+
+        (await _shops.QueryAsync("SELECT * FROM v")).Should().Be("a,7");
     }
 
     [Fact]
