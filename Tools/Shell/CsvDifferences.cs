@@ -80,7 +80,7 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
             var (isReadAsBlob, isInferred) = (_imported.IsBase64, _imported.Target.IsUntyped);
             var isReadAsText = isInferred && _imported.InferredType == "TEXT";
             var problem =
-                _hasReplacement ? $"contains the character U+FFFD, which CSV also has in place of invalid UTF-8. {UseDump}"
+                _hasReplacement ? $"contains the character U+FFFD, which CSV also uses for invalid UTF-8. {UseDump}"
                 : (_hasBlob && (_hasText || _hasNumber)) || (_hasNumber && (isReadAsBlob || (isInferred && (_hasText || isReadAsText))))
                     ? $"has values whose types would change if this CSV were imported. {UseDump}"
                 : _hasBlob && !isReadAsBlob ? $"has blobs, which are written in base64. To import them, {_imported.Advise("--base64")}."

@@ -139,6 +139,21 @@ public sealed class ChangeFeedTests
         await RequireStoredAsync(cluster);
     }
 
+    [Scenario]
+    public async Task Changes_expire_although_the_node_never_runs_for_long()
+    {
+        var options = ScenarioCluster.Options.Writes with { ChangesAgeMax = TimeSpan.FromSeconds(30) };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Writes = options }, size: 1);
+        await InsertAsync(cluster, "old", 1);
+        await cluster.CrashAsync(0);
+        await Task.Delay(TimeSpan.FromSeconds(30), cluster.Time);
+
+        await cluster.StartAsync(0);
+        await Task.Delay(TimeSpan.FromSeconds(6), cluster.Time);
+
+        await RequireStoredAsync(cluster);
+    }
+
     [ScenarioTheory]
     [InlineData(true, "protocol of version 0.5")]
     [InlineData(false, "purge_changes is not available")]

@@ -72,10 +72,11 @@ internal static class PragmaRules
                 // SQLite counts for each connection, and a client gets another one for each statement. The last entry is the same on all.
                 sql = $"SELECT {ReadValue(connection, "SELECT applied_index FROM _distdb_state")} AS {DataVersion}";
                 return null;
-            case PragmaUse.Read when pragma.Name == SecureDelete && !connection.Authorizer.IsInWrite:
+            case PragmaUse.Read when pragma.Name == SecureDelete:
                 // Nodes do overwrite deleted rows, but that alone does not erase a value, which is what applications want to know.
-                sql = $"SELECT 0 AS {SecureDelete}";
-                return pragma.Argument is null || IsInEffect(pragma, "0") ? null : WithoutSecureDelete;
+                sql = connection.Authorizer.IsInWrite ? sql : $"SELECT 0 AS {SecureDelete}";
+                setsSameValue = pragma.Argument is not null && IsInEffect(pragma, "0");
+                return pragma.Argument is null || setsSameValue ? null : WithoutSecureDelete;
             case PragmaUse.Read when pragma.Name == KnownPragmas.DatabaseList:
                 sql = SchemaListing.Databases;
                 return null;

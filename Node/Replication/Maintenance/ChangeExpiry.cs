@@ -20,22 +20,25 @@ internal sealed partial class ChangeExpiry(
     ILogger logger
 )
 {
+    /// <summary>Long enough not to slow down the start, but short, because a node in an application may never run for an hour.</summary>
+    private const long FirstDelayMs = 5000;
+
     /// <summary>A change is deleted at most this much later than it expires. Each purge of a database is a write.</summary>
     private readonly TimeSpan _interval = TimeSpan.FromTicks(Math.Min(ageMax.Ticks / 2, TimeSpan.TicksPerHour));
 
     // No change of a database is older than its time here, so idle files need not be opened in each round. That also holds for a new
     // database with the same name, because its feed begins later. Only the running round uses this.
     private Dictionary<string, long> _oldestMs = [];
-    private long _lastMs = time.GetTickMs();
+    private long _dueMs = time.GetTickMs() + FirstDelayMs;
     private Task _running = Task.CompletedTask;
 
     /// <summary>Looks for expired changes if the interval has passed. Called every few dozen milliseconds.</summary>
     /// <param name="mayPurge">Whether this node is a ready leader, and the cluster's protocol has purges.</param>
     public void Sweep(bool mayPurge)
     {
-        if (mayPurge && _running.IsCompleted && time.GetTickMs() - _lastMs >= _interval.TotalMilliseconds)
+        if (mayPurge && _running.IsCompleted && time.GetTickMs() >= _dueMs)
         {
-            _lastMs = time.GetTickMs();
+            _dueMs = time.GetTickMs() + (long)_interval.TotalMilliseconds;
             _running = PurgeAsync().LogFailureAsync(logger, "Deleting expired changes");
         }
     }

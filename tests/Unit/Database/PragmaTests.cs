@@ -107,6 +107,7 @@ public sealed class PragmaTests : IDisposable
     public void Secure_delete_is_not_confirmed_because_other_copies_of_a_value_remain(string sql)
     {
         _db.Query(sql).Should().BeOfType<ReadOutcome.Failed>().Which.Failure.Detail.Should().Contain("Erase a value everywhere");
+        _db.Fail(sql).Detail.Should().Contain("Erase a value everywhere");
         _db.Rows("SELECT * FROM pragma_secure_delete").Rows.Should().BeEmpty();
     }
 
