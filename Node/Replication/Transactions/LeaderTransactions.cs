@@ -48,8 +48,9 @@ internal sealed class LeaderTransactions(
     // Until when each node counts as alive because of its last new request. A repeated one does not count: its node may hear nothing.
     private readonly Dictionary<NodeId, Deadline> _activeUntil = [];
 
-    // The nodes that have lost a transaction by their silence, until they respond again. They must not delay all writers once more.
-    private readonly HashSet<NodeId> _failed = [];
+    // The nodes that have lost a transaction by their silence, with their incarnations, until they respond or are restarted. They must not
+    // delay all writers once more.
+    private readonly Dictionary<NodeId, ulong> _failed = [];
     private readonly ConflictQueues _conflicts = new(runtime.Time);
 
     // What the current event does once it has released the lock, because that wakes other threads.
@@ -164,7 +165,13 @@ internal sealed class LeaderTransactions(
                 }
             }
 
-            _failed.RemoveWhere(node => !OriginOf(node).IsSilent);
+            foreach (var (node, incarnation) in _failed)
+            {
+                if (OriginOf(node) is var origin && (!origin.IsSilent || origin.Incarnation != incarnation))
+                {
+                    _failed.Remove(node);
+                }
+            }
 
             // A lane may also give up its entry without a step for that, for example before a repair.
             _all.Values.Where(t => t.Stage is Withheld).ToList().ForEach(AnswerIfDecided);
@@ -566,7 +573,7 @@ internal sealed class LeaderTransactions(
                 return;
             }
 
-            if (_failed.Contains(from) && request.Resumption is null)
+            if (_failed.TryGetValue(from, out var failed) && failed == incarnation && request.Resumption is null)
             {
                 // The node may be able to send, but not to receive. It repeats the request until it is answered.
                 return;
@@ -793,8 +800,8 @@ internal sealed class LeaderTransactions(
         // been waiting for the lock, it has had no reason to send a request either, so it needs time to react to the grant.
         var origin = OriginOf(transaction.Origin);
         var isActive = _activeUntil.TryGetValue(transaction.Origin, out var until) && !until.HasPassed;
-        var isOverdue = transaction.IsWaitingForClient && runtime.Time.GetElapsedTime(transaction.AnsweredAt) >= origin.SilenceMax;
-        return origin.IsSilent && !isActive && (isOverdue || _failed.Contains(transaction.Origin)) && IsAwaited(transaction);
+        var isOverdue = _failed.ContainsKey(transaction.Origin) || runtime.Time.GetElapsedTime(transaction.AnsweredAt) >= origin.SilenceMax;
+        return origin.IsSilent && !isActive && isOverdue && transaction.IsWaitingForClient && IsAwaited(transaction);
     }
 
     /// <summary>
@@ -803,7 +810,7 @@ internal sealed class LeaderTransactions(
     /// </summary>
     private void GiveUpOnOrigin(LeaderTransaction lost)
     {
-        _failed.Add(lost.Origin);
+        _failed[lost.Origin] = lost.Incarnation;
         _all.Values.Where(t => t != lost && t.Origin == lost.Origin)
             .Where(t => t is { Content: null, Stage: Waiting { Request: { Start: not null, Resumption: null } } })
             .ToList()
