@@ -80,7 +80,7 @@ internal sealed class CsvColumn(string name)
             _hasValue = true;
             _isAllBase64 = _isAllBase64 && Base64.IsValid(value) && !value.AsSpan().ContainsAny(" \t\r\n");
             _hasPadding |= value.EndsWith('=');
-            _hasWord = _hasWord || (_isAllBase64 && ReadReal(value) is null && value.ToLowerInvariant() is not ("" or "true" or "null"));
+            _hasWord = _hasWord || (_isAllBase64 && !IsUsualText(value));
             _isInteger &= number.Kind == SqlValueKind.Integer;
             _isReal &= number.Kind == SqlValueKind.Real;
 
@@ -115,6 +115,12 @@ internal sealed class CsvColumn(string name)
                 ? $" {Name}"
                 : $"='{Name.Replace("'", @"'\''", StringComparison.Ordinal)}'"
         );
+
+    /// <summary>Whether a field is a number, a hexadecimal id, a date such as 12/31/99 or a keyword, which can be base64 too.</summary>
+    private static bool IsUsualText(string text) =>
+        ReadReal(text) is not null
+        || text.All(c => char.IsAsciiHexDigit(c) || c == '/')
+        || text.ToLowerInvariant() is "true" or "null" or "none";
 
     /// <summary>Unlike SQLite, .NET would ignore NUL characters at the end.</summary>
     private static double? ReadReal(string text) =>

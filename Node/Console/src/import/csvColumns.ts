@@ -94,7 +94,7 @@ class ColumnObserver {
     this.#hasValue = true
     this.#isBase64 &&= text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text)
     this.#hasPadding ||= text.endsWith('=')
-    this.#hasWord ||= !real.test(text) && !/^(true|null|)$/i.test(text)
+    this.#hasWord ||= !real.test(text) && !/^(true|null|none|[0-9a-f/]*)$/i.test(text)
     if (!this.#isNumber && !this.#isReal) {
       return
     }

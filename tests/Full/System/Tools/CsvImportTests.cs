@@ -217,6 +217,19 @@ public sealed class CsvImportTests(SharedNode shared) : IClassFixture<SharedNode
         (await RowsAsync()).Should().Be($$"""[[{"base64":"{{base64}}"}],["{{base64}}"]]""");
     }
 
+    [Theory]
+    [InlineData("DATE", "12/31/99")]
+    [InlineData("UUID", "3fa2b1c07d5e4f6a8b9c0d1e2f3a4b5c")]
+    [InlineData("BOOLEAN", "None")]
+    public async Task Usual_text_is_not_taken_for_base64(string type, string text)
+    {
+        (await Node.ExecAsync($"CREATE TABLE {_table} (a {type})")).IsOk.Should().BeTrue();
+
+        await ImportAsync($"a\n{text}\n");
+
+        (await RowsAsync()).Should().Be($$"""[["{{text}}"]]""");
+    }
+
     [Fact]
     public async Task Options_choose_the_types_of_a_new_table()
     {
