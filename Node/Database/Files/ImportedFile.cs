@@ -276,13 +276,19 @@ internal sealed class ImportedFile
 
     private static bool IsNullValue(string problem) => problem.StartsWith("NULL value in ", StringComparison.Ordinal);
 
-    /// <summary>Warns about what will not work on a node, and rejects what would break the node's own tasks, also in a backup.</summary>
+    /// <summary>
+    /// Warns about what will not work on a node, and rejects what would break the node's own tasks. A backup is never rejected, because it
+    /// may be the only copy of a database that version 0.5.0 has imported.
+    /// </summary>
     private Failure? RefusalOfUse(FileBudget budget)
     {
         using var connection = OpenWriter();
-        var report = new UsabilityCheck(connection).Run(budget);
-        _warnings.AddRange(report.Warnings);
-        return report.Violations is [] ? null : Refuse(FailureCode.TooLarge, string.Join(' ', report.Violations.Take(ProblemsListedMax)));
+        var check = new UsabilityCheck(connection);
+        var report = check.Run(budget);
+        _warnings.AddRange(report.Warnings.Concat(_backup is null ? check.FindLocalTime() : report.Violations));
+        return report.Violations is [] || _backup is not null
+            ? null
+            : Refuse(FailureCode.TooLarge, string.Join(' ', report.Violations.Take(ProblemsListedMax)));
     }
 
     /// <summary>Opens the file with the functions and limits that it will have as a database.</summary>
@@ -400,7 +406,8 @@ internal sealed class ImportedFile
             ? null
             : new(
                 FailureCode.BadRequest,
-                $"{reason} Nothing was changed. Import an SQL dump instead, which this command creates: "
+                $"{reason} Nothing was changed. Import an SQL dump instead, unless a text contains the character NUL, at which sqlite3 "
+                    + "may cut it off. This command creates the dump: "
                     + $"sqlite3 FILE \".dump --preserve-rowids\""
                     + $"{(header is { UserVersion: 0, ApplicationId: 0 } ? "" : settings)} > dump.sql"
             );

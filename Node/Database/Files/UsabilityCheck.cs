@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
@@ -68,14 +69,15 @@ internal sealed partial class UsabilityCheck(Connection connection)
         {
             report.Violations.Add(
                 $"The table {name} has values{unreadable} of more than {valueLimit}, which a node cannot read. "
-                    + "Delete them from the file, or split them into several rows."
+                    + "Delete them, or split them into several rows."
             );
         }
         else
         {
             report.Warnings.Add(
                 $"The table {name} has rows{large} of more than {Units.Size(_resultBytesMax)}. A query cannot return such a row unless you "
-                    + $"raise --max-result, and a row of more than {valueLimit} cannot be updated. Split them into several rows."
+                    + $"raise --max-result, and a row of more than {valueLimit} cannot be updated. An SQL dump may fail too. Split them "
+                    + "into several rows."
             );
         }
 
@@ -116,6 +118,13 @@ internal sealed partial class UsabilityCheck(Connection connection)
             }
         }
     }
+
+    /// <summary>Finds definitions that had other results in the application's time zone. They do not concern a cluster's backup.</summary>
+    public IEnumerable<string> FindLocalTime() =>
+        from definition in _schema
+        where LocalTime.IsUsedBy(definition.Sql, [])
+        select $"The {definition.Type} {SqlName.Quote(definition.Name)} uses 'localtime' or 'utc'. Nodes use UTC, so these modifiers "
+            + "convert nothing. If the application does not run in UTC, compute such times in the application.";
 
     /// <summary>Finds triggers that do what writes may not do. <see cref="ComputedContent"/> reports those that do not compile.</summary>
     private IEnumerable<string> CheckTriggers()

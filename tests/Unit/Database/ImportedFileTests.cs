@@ -140,6 +140,7 @@ public sealed class ImportedFileTests : IDisposable
     [InlineData("CREATE TABLE t(id DEFAULT (uuid4()))", "*default of the column \"id\" of the table \"t\" fails*uuid4*")]
     [InlineData("CREATE TABLE t(a DEFAULT (sqlite_version()))", "*default of the column \"a\"*not available in writes*")]
     [InlineData("CREATE TABLE t(a DEFAULT (load_extension('x')))", "*default of the column \"a\"*")]
+    [InlineData("CREATE TABLE t(a DEFAULT (datetime('now', 'localtime')))", "The table \"t\" uses 'localtime'*")]
     [InlineData("CREATE TABLE t(v F64_BLOB(2))", "*column \"v\" of the table \"t\"*F64_BLOB(2)*vector32*")]
     [InlineData("CREATE TABLE t(v float1bit (8))", "*column \"v\"*vector32*")]
     [InlineData(
@@ -157,6 +158,18 @@ public sealed class ImportedFileTests : IDisposable
         Prepare().Should().BeNull();
 
         _warnings.Should().ContainSingle().Which.Should().Match(warning);
+    }
+
+    [Fact]
+    public void Backup_with_a_value_that_an_import_would_refuse_is_restored()
+    {
+        Make("CREATE TABLE t(a); INSERT INTO t VALUES (zeroblob(135000000))");
+        global::System.IO.File.Move(File, File + ".copy");
+        BackupFile.Write(File + ".copy", File, new("shop", Index: 7, TimeMs: 0, Guid.NewGuid(), ForeignKeys: true));
+
+        Prepare().Should().BeNull();
+
+        _warnings.Should().ContainSingle().Which.Should().Contain("128 MiB");
     }
 
     [Fact]
