@@ -117,7 +117,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _protocol = new(raft, applied, Writes, replica.Directory, time, logger);
         _masterRole = new(Id, options.Maintenance, raft, applied, Writes, logger);
         _statistics = new(options.Maintenance, options.RequestTimeout, databases, Position, Reads, Writes, time, logger);
-        _changeExpiry = new(options.Writes.ChangesAgeMax, options.RequestTimeout, databases, Changes, Writes, time, logger);
+        _changeExpiry = new(options.Writes.ChangesAgeMax, options.RequestTimeout, databases, Changes, Writes, runtime, logger);
 
         // Whole databases
         TransferFolder = new(folder, logger);

@@ -1,5 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
@@ -16,7 +17,7 @@ internal sealed partial class ChangeExpiry(
     DatabaseSet databases,
     ChangeReader changes,
     WriteService writer,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
@@ -29,23 +30,25 @@ internal sealed partial class ChangeExpiry(
     // No change of a database is older than its time here, so idle files need not be opened in each round. That also holds for a new
     // database with the same name, because its feed begins later. Only the running round uses this.
     private Dictionary<string, long> _oldestMs = [];
-    private long _dueMs = time.GetTickMs() + FirstDelayMs;
+    private long _dueMs = runtime.Time.GetTickMs() + FirstDelayMs;
     private Task _running = Task.CompletedTask;
 
     /// <summary>Looks for expired changes if the interval has passed. Called every few dozen milliseconds.</summary>
     /// <param name="mayPurge">Whether this node is a ready leader, and the cluster's protocol has purges.</param>
     public void Sweep(bool mayPurge)
     {
-        if (mayPurge && _running.IsCompleted && time.GetTickMs() >= _dueMs)
+        if (mayPurge && _running.IsCompleted && runtime.Time.GetTickMs() >= _dueMs)
         {
-            _dueMs = time.GetTickMs() + (long)_interval.TotalMilliseconds;
-            _running = PurgeAsync().LogFailureAsync(logger, "Deleting expired changes");
+            _dueMs = runtime.Time.GetTickMs() + (long)_interval.TotalMilliseconds;
+
+            // A read runs on its caller's thread. On a slow disk, it would hold up all other sweeps, and the node would not be ready.
+            _running = runtime.Run(PurgeAsync).LogFailureAsync(logger, "Deleting expired changes");
         }
     }
 
     private async Task PurgeAsync()
     {
-        var (known, nowMs) = (_oldestMs, time.GetUtcNow().ToUnixTimeMilliseconds());
+        var (known, nowMs) = (_oldestMs, runtime.Time.GetUtcNow().ToUnixTimeMilliseconds());
         var expiredMs = nowMs - (long)ageMax.TotalMilliseconds;
         _oldestMs = [];
         foreach (var database in databases.Names.Where(name => !DatabaseName.IsStaging(name) && databases.RefusalToWrite(name) is null))
