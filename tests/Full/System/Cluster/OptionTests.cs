@@ -125,6 +125,7 @@ public sealed class OptionTests : IDisposable
         await ShouldFollowAsync("status --watch --interval 1", "\"nodes\"");
         await ShouldPrintAsync("show-all --rows 1 --database main --table items", "lamp");
         await ShouldFollowAsync("changes --database main --table items --from 1", "\"lamp\"");
+        (await RunAsync("changes --database main --purge")).Error.Should().Contain("purged the change feed");
         await ShouldPrintAsync("promote 0", "master");
         await ShouldPrintAsync("settings --schema-changes master", "schema-changes: master");
         await ShouldPrintAsync("members --csv", "https://127.0.0.1");
