@@ -188,7 +188,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
             .Should()
             .Contain($"in {_folder}/new/distdb/hook/")
             .And.Contain("644\n700\n700\n700\n700\n");
-        (await RunAsync(ExitCode.Success, $"chmod 777 new/distdb; export XDG_DATA_HOME=$PWD/new; {Show}"))
+        (await RunAsync(ExitCode.Success, $"umask 0; chmod 777 new/distdb; export XDG_DATA_HOME=$PWD/new; {Show}"))
             .Should()
             .NotContain($"in {_folder}/")
             .And.Contain("644\n700\n");
