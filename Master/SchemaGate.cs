@@ -4,9 +4,9 @@ using DistDb.Node.Replication;
 namespace DistDb.Master;
 
 /// <summary>
-/// Creates the error for schema changes on nodes that are not the master, and rejects some of them early. This is based on the node's own,
-/// possibly outdated view. The leader makes the final decision from the replicated state when it executes the write;
-/// SQLite determines during prepare whether a statement changes the schema.
+/// Rejects some schema changes early on a node that is not the master, and creates the error message for all such rejections. The gate
+/// relies on this node's view of the cluster, which may be out of date. The leader therefore makes the final decision when it executes the
+/// write: it knows the master from the replicated state, and SQLite tells it whether the statement changes the schema.
 /// </summary>
 internal sealed class SchemaGate(ClusterTopology topology)
 {

@@ -10,7 +10,9 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node;
 
-/// <summary>Runs a node as a process: checks that it may start, runs it until it is stopped or fails, and chooses the exit code.</summary>
+/// <summary>
+/// Runs a node as its own process. It checks that the node may start, runs it until it is stopped or fails, and chooses the exit code.
+/// </summary>
 internal static partial class NodeProcess
 {
     // Reads block their thread, and the pool adds threads only slowly. This many are left for other requests and for the other nodes.

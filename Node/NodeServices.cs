@@ -27,7 +27,9 @@ using Microsoft.AspNetCore.Connections;
 
 namespace DistDb.Node;
 
-/// <summary>Registers the components of a node in its container, for the program and for a node in an application.</summary>
+/// <summary>
+/// Registers the components of a node for dependency injection. The <c>distdb</c> program and embedded nodes use the same registrations.
+/// </summary>
 internal static class NodeServices
 {
     /// <summary>Registers everything. Nothing is created yet, so no file is opened.</summary>

@@ -9,7 +9,10 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node;
 
-/// <summary>What a node tells its operator at the start: where it is, how it is secured and backed up, and what is unusual.</summary>
+/// <summary>
+/// The summary that a node prints when it starts. It tells the operator where the node is, how it is secured and backed up, and which of
+/// its settings are unusual.
+/// </summary>
 internal static partial class StartupBanner
 {
     /// <summary>Writes a start-up banner in text format, or a log message in other formats.</summary>

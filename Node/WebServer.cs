@@ -19,7 +19,9 @@ using Microsoft.Net.Http.Headers;
 
 namespace DistDb.Node;
 
-/// <summary>Configures a node's web server: its limits, its connections, the steps that every request passes, and the endpoints.</summary>
+/// <summary>
+/// Configures a node's web server: its limits, its connections, the middleware that every request passes through, and its endpoints.
+/// </summary>
 internal static class WebServer
 {
     private const int RequestBufferBytes = 64 * 1024;

@@ -1,6 +1,9 @@
 namespace DistDb.Node.Commands;
 
-/// <summary>The lanes that a log entry needs. It is ordered with the other entries of these lanes, and independent of all others.</summary>
+/// <summary>
+/// The lanes that a log entry needs. The entry is applied in log order with the other entries of these lanes, while entries of all other
+/// lanes can be applied in parallel with it.
+/// </summary>
 /// <param name="Lane">The file that it belongs to: a database, or <see cref="DatabaseName.Cluster"/>.</param>
 internal sealed record EntryScope(string Lane)
 {

@@ -4,9 +4,9 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Database;
 
 /// <summary>
-/// Limits the threads that read for clients at the same time, in all databases (docs/adr/0041). SQLite blocks its thread, so without a
-/// limit slow reads would leave none for other requests. The rule of <see cref="SharedLimit"/> applies, but reads beyond it wait, and the
-/// shares take turns. Thread safe.
+/// Limits the number of threads that execute reads for clients, across all databases (ADR 41). SQLite blocks the calling thread, so without
+/// a limit, slow reads could use up the threads that other requests need. The slots are divided among tokens by the rule of
+/// <see cref="SharedLimit"/>, except that a read waits for a slot instead of failing, and the waiting shares take turns. Thread safe.
 /// </summary>
 /// <param name="countMax">The maximum number of threads, from 1.</param>
 /// <param name="ownMax">The maximum for one share, from 1.</param>

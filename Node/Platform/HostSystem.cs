@@ -6,8 +6,8 @@ using Microsoft.Win32.SafeHandles;
 namespace DistDb.Node.Platform;
 
 /// <summary>
-/// What differs between operating systems (docs/platforms.md). The virtual members use only .NET's portable means; a system overrides
-/// them if it needs to, or can do better. Thread safe.
+/// The operations that differ between operating systems (docs/platforms.md). The virtual members use only portable .NET APIs. The subclass
+/// for a system overrides those that do not work there, or for which the system offers something better. Thread safe.
 /// </summary>
 internal abstract class HostSystem
 {

@@ -4,10 +4,12 @@ using System.Security.Cryptography;
 namespace DistDb.Node.Platform;
 
 /// <summary>
-/// A node's threads, tasks, clock, random numbers and disk syncs: everything but the network that can make two runs differ (ADR 43). This
-/// class uses the machine's. The simulator overrides it, so that a seed decides the order of all events. Thread safe.
-/// <para>A node awaits without <c>ConfigureAwait(false)</c>, because the simulator schedules continuations through a
-/// <see cref="SynchronizationContext"/>. A node's own threads have none; an application's threads must leave theirs first.</para>
+/// Provides a node's threads, tasks, clock, random numbers and disk syncs. Apart from the network, these are the only things that can make
+/// two runs differ (ADR 43). This class uses the real ones, and the simulator overrides it so that a seed determines the order of all
+/// events. Thread safe.
+/// <para>The code of a node must not use <c>ConfigureAwait(false)</c>, because the simulator schedules continuations through a
+/// <see cref="SynchronizationContext"/>. A node's own threads have no such context. An application's thread must leave its context before
+/// it calls into an embedded node.</para>
 /// </summary>
 /// <param name="time">The clock.</param>
 internal class NodeRuntime(TimeProvider time)

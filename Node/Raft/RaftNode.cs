@@ -1,14 +1,14 @@
 namespace DistDb.Node.Raft;
 
 /// <summary>
-/// The Raft state machine of one node. It has no clock, randomness, disk or network of its own: <see cref="Step"/>, <see cref="Tick"/>,
-/// <see cref="TryPropose"/> and <see cref="RequestRead"/> change its state, and <see cref="TakeReady"/> returns the resulting work. The
-/// same inputs always give the same outputs. Not thread safe.
-/// <para>In addition to the paper, it implements pre-vote and check-quorum (thesis §6.2, §9.6), so that an isolated node does not disturb
-/// the others and an isolated leader steps down; leadership transfer (thesis §3.10); pipelined entries with conflict hints; ReadIndex
-/// (thesis §6.4); and membership changes, one server at a time, with learners (thesis §4).</para>
-/// <para>No message from a peer can stop the node. Messages that no correct node sends are ignored and reported
-/// (<see cref="Ready.Refusals"/>), and a log that conflicts with the cluster's is detected before it does harm
+/// The Raft state machine of one node. It is deterministic, and has no clock, random numbers, disk or network of its own. The caller
+/// changes its state with <see cref="Step"/>, <see cref="Tick"/>, <see cref="TryPropose"/> and <see cref="RequestRead"/>, and then calls
+/// <see cref="TakeReady"/> to get the resulting work. Not thread safe.
+/// <para>In addition to the algorithm of the paper, it implements pre-vote and check-quorum (thesis §6.2, §9.6), so that an isolated node
+/// does not disturb the others and an isolated leader steps down. It also supports leadership transfer (thesis §3.10), pipelined entries
+/// with conflict hints, ReadIndex (thesis §6.4), and single-server membership changes with learners (thesis §4).</para>
+/// <para>No message from a peer can crash the node. A message that a correct node would never send is ignored and reported in
+/// <see cref="Ready.Refusals"/>. If the node's log conflicts with the cluster's, that is detected before it can do harm
 /// (<see cref="Conflict"/>).</para>
 /// </summary>
 internal sealed partial class RaftNode

@@ -18,8 +18,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// One node of the cluster. It creates the parts that serve clients and operators on top of the <see cref="Replica"/>, and starts and stops
-/// them together. It does no work of its own: an endpoint asks the container for the parts that it uses, and never for this class.
+/// One node of the cluster. It creates the components that serve clients and operators on top of the <see cref="Replica"/>, and starts and
+/// stops them together. It does no work of its own, so an endpoint should ask the container for the components that it needs, and never for
+/// this class.
 /// </summary>
 internal sealed class ClusterNode : IHostedService, IDisposable
 {

@@ -8,7 +8,7 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>The nodes of the cluster with their roles and addresses, as far as this node knows them. Thread safe.</summary>
+/// <summary>This node's view of the cluster: which nodes it has, and what their roles and addresses are. Thread safe.</summary>
 internal sealed class ClusterTopology(
     bool isReadReplica,
     MemberDirectory directory,

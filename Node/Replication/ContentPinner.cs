@@ -7,7 +7,10 @@ using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Takes read snapshots of this node's files at one log entry. It waits for slow lanes, and stops none. Thread safe.</summary>
+/// <summary>
+/// Takes read snapshots of this node's database files that are all as of the same log entry. It waits for slow lanes to reach that entry,
+/// but it never stops a lane, so writes continue. Thread safe.
+/// </summary>
 /// <param name="waitMax">How long it waits for lanes.</param>
 internal sealed class ContentPinner(
     DatabaseSet databases,

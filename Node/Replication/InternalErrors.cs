@@ -6,7 +6,10 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Keeps the consequences of a bug in DistDb within one statement or database (ADR 44). Thread safe.</summary>
+/// <summary>
+/// Contains the damage from a bug in DistDb, so that only one statement fails or one database stops instead of the whole node (ADR 44).
+/// Thread safe.
+/// </summary>
 internal sealed partial class InternalErrors(DatabaseSet databases, ILogger logger)
 {
     /// <summary>The error for the client whose statement has hit a bug before its proposal.</summary>

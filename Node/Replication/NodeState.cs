@@ -2,7 +2,9 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>Whether this node runs, stops, or has failed. It never returns to an earlier state. Thread safe.</summary>
+/// <summary>
+/// Records whether this node is running, is stopping or has failed. A node never returns to an earlier state. Thread safe.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The source needs no disposal.")]
 internal sealed class NodeState
 {

@@ -18,9 +18,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// The log and the databases of this node, and the components that replicate them. The constructor creates the components in the order of
-/// their dependencies and connects them. Events of the Raft loop are passed on here, because their handlers depend on it.
-/// <see cref="ReplicaLoops"/> runs the loops.
+/// This node's log and databases, together with the components that replicate them. The constructor creates the components in the order of
+/// their dependencies, and connects them. This class also forwards the events of the Raft loop, which cannot call their handlers directly
+/// because those handlers depend on the loop. <see cref="ReplicaLoops"/> runs the components' loops.
 /// </summary>
 internal sealed partial class Replica : IRaftEvents, IDisposable
 {

@@ -5,9 +5,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// How far this node has applied the log, in each lane and in all of them, and the requests that wait for more. Where a member takes a
-/// lane, null means all except the query history, which may lag, and those that are stopped for a vote. Thread safe; only the write
-/// scheduler changes it.
+/// Tracks how far this node has applied the log, both in each lane and overall, and lets requests wait until it has reached a given entry.
+/// If a member takes a lane, null stands for all lanes except two kinds: the query history, which is allowed to lag, and lanes that are
+/// stopped for a vote. Thread safe. Only the write scheduler changes the position.
 /// </summary>
 internal sealed class ReplicaPosition(NodeRuntime runtime)
 {

@@ -7,7 +7,7 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
 
-/// <summary>The clients' tokens, and the initial one from the node's settings. Thread safe.</summary>
+/// <summary>Provides the access tokens of clients, including the initial token from the node's settings. Thread safe.</summary>
 internal sealed partial class TokenDirectory(
     TimeProvider time,
     ClusterSettings cluster,

@@ -3,8 +3,9 @@ using System.Collections.Immutable;
 namespace DistDb.Node.Settings;
 
 /// <summary>
-/// The settings of an options record, which declares them beside its properties. The command line, the environment variables, the help,
-/// the checks, the start-up banner and the comparison between nodes all come from this list, so that they cannot disagree.
+/// The list of settings that an options record declares next to its properties. The command-line options, the environment variables, the
+/// help, the validation, the start-up banner and the comparison of settings between nodes are all derived from this list, so they cannot
+/// disagree with each other.
 /// </summary>
 /// <param name="All">The settings, in the order of the help.</param>
 internal sealed record SettingList<TOptions>(ImmutableArray<Setting<TOptions>> All)

@@ -1,6 +1,9 @@
 namespace DistDb.Node.Telemetry;
 
-/// <summary>The owner of tasks that nothing awaits, and that are started again when they are needed.</summary>
+/// <summary>
+/// Runs background tasks that nothing awaits, and logs their failures, which would otherwise go unnoticed. It is meant for tasks that are
+/// started again whenever they are needed.
+/// </summary>
 internal static partial class BackgroundTask
 {
     /// <summary>Waits for a task and logs its failure, which is a bug but does not affect the node's data. Does not throw.</summary>

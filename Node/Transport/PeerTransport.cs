@@ -7,9 +7,11 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Transport;
 
 /// <summary>
-/// Manages this node's connections: one outgoing and one incoming for each node that it communicates with, and a second one for bulky
-/// messages when needed, on the nodes' HTTP ports (see <see cref="SharedPort"/>). Delivers only messages from authenticated connections. A
-/// thread for each incoming connection reads from it, because this wakes only one thread for each message. Asynchronous reads wake two.
+/// Manages the connections between this node and its peers. For each peer, there is one outgoing and one incoming connection, and a second
+/// connection for large messages is opened when needed. They use the nodes' HTTP ports (see <see cref="SharedPort"/>), and messages are
+/// delivered only from authenticated connections.
+/// <para>Each incoming connection has a dedicated thread with blocking reads. A message then wakes only one thread, whereas an asynchronous
+/// read would wake two.</para>
 /// </summary>
 internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
 {

@@ -11,9 +11,9 @@ using DistDb.Node.Tls;
 namespace DistDb.Tools.Client;
 
 /// <summary>
-/// Sends the administrative requests of tools, with the JSON types of <see cref="ApiJsonContext"/>. Each method throws a
-/// <see cref="NodeFailure"/> if the node does not respond in time, or with an error. A request is repeated only within
-/// <see cref="FailOverAsync"/>, because only the caller knows whether that is safe. Thread safe.
+/// Sends the administrative requests of the command-line tools, using the JSON types of <see cref="ApiJsonContext"/>. Each method throws a
+/// <see cref="NodeFailure"/> if the node responds with an error, or does not respond in time. Requests are retried only within
+/// <see cref="FailOverAsync"/>, because only the caller knows whether a retry is safe. Thread safe.
 /// </summary>
 internal sealed class ClusterClient : IDisposable
 {

@@ -4,8 +4,8 @@ using DistDb.Node.Platform;
 namespace DistDb.Tools.Launcher;
 
 /// <summary>
-/// The process of a node that <c>distdb cluster</c> has started. The node writes its log file itself, and stops when its standard input
-/// closes. That works on Windows, which has no SIGTERM, and also if the launcher is killed.
+/// The child process of a node that <c>distdb cluster</c> has started. The node writes its own log file, and shuts down when its standard
+/// input is closed. Unlike SIGTERM, that also works on Windows, and it stops the nodes even if the launcher is killed.
 /// </summary>
 internal sealed class LaunchedNode : IDisposable
 {

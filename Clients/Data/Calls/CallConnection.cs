@@ -6,7 +6,8 @@ using DistDb.Data.Core;
 namespace DistDb.Data.Calls;
 
 /// <summary>
-/// The client's end of a connection to a node, which all callers share (ADR 47). If it is lost or silent, all its calls fail. Thread safe.
+/// The client's end of a WebSocket connection to a node. All callers in the process share the connection (ADR 47), so if it breaks or the
+/// node stops responding, all of its calls fail. Thread safe.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The loop that reads the socket disposes it.")]
 internal sealed class CallConnection : IFrameReceiver

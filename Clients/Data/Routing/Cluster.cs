@@ -7,9 +7,9 @@ using DistDb.Data.Core;
 namespace DistDb.Data;
 
 /// <summary>
-/// State shared by all connections of the process to the same servers: the current node, and the highest log index seen. Thanks to the
-/// index, a connection that switches nodes still sees everything that the process has written and read. All requests are sent and retried
-/// here. Thread-safe.
+/// The state that all connections to the same servers share within a process: the node that they currently use, and the highest log index
+/// that they have seen. Because of that index, a connection that fails over to another node still sees everything that the process has
+/// written or read. This class sends all requests, and decides when to retry them. Thread safe.
 /// </summary>
 internal sealed class Cluster
 {

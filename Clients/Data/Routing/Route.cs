@@ -3,7 +3,10 @@ using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
-/// <summary>Sends the calls of one command or transaction to the cluster that has its database, also after a move (ADR 48).</summary>
+/// <summary>
+/// Sends the calls of one command or transaction to the cluster that stores its database. If the database has been moved to another
+/// cluster, the route follows it there (ADR 48).
+/// </summary>
 /// <param name="home">The cluster of the connection string.</param>
 /// <param name="database">The database.</param>
 /// <param name="follows">False for a connection with offline writes, which must not overtake those that wait in its node's outbox.</param>

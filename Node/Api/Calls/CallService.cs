@@ -16,7 +16,8 @@ using StatementResult = DistDb.Node.Commands.StatementResult;
 namespace DistDb.Node.Api.Calls;
 
 /// <summary>
-/// Executes the provider's calls, from a connection or from the application that contains this node (ADR 47). Thread safe.
+/// Executes the calls of the .NET provider, whether they arrive over a WebSocket or come directly from an application that embeds this node
+/// (ADR 47). Thread safe.
 /// </summary>
 internal sealed partial class CallService(
     ClusterTopology topology,

@@ -7,7 +7,10 @@ using DistDb.Node.Commands;
 
 namespace DistDb.Node.Api.Calls;
 
-/// <summary>The node's end of a connection for calls (ADR 47). If it ends, its calls are cancelled, but not its transactions.</summary>
+/// <summary>
+/// The node's end of a WebSocket connection from the .NET provider (ADR 47). When the connection closes, its running calls are cancelled,
+/// but its transactions remain open.
+/// </summary>
 internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint, ConnectedClient client) : IFrameReceiver
 {
     /// <summary>A connection without calls is closed after two minutes, like one for HTTP.</summary>

@@ -8,8 +8,9 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Api.Calls;
 
 /// <summary>
-/// A call on its node, from its arrival to its last row. It has what an HTTP request has: a place among the node's requests, memory, and an
-/// end with its token (ADR 42). Only <see cref="Cancel"/>, <see cref="End"/> and <see cref="Grant"/> are thread safe.
+/// A call of the .NET provider, from its arrival at the node until its last row has been sent. The same rules apply as to an HTTP request:
+/// the call counts towards the node's limit of requests, reserves memory, and is ended if its token is revoked (ADR 42). Only
+/// <see cref="Cancel"/>, <see cref="End"/> and <see cref="Grant"/> are thread safe.
 /// </summary>
 [System.Diagnostics.CodeAnalysis.SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and others may use it late.")]
 internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposable

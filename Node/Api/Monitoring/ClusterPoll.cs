@@ -11,7 +11,10 @@ namespace DistDb.Node.Api.Monitoring;
 /// <param name="Detail">Why, as a sentence.</param>
 internal sealed record MissingNode(int Node, string Detail);
 
-/// <summary>Requests the other members' parts of an answer, with the client's own credentials. Thread safe.</summary>
+/// <summary>
+/// Sends a request to all other members, so that an endpoint can combine their responses into a view of the whole cluster. It uses the
+/// client's own credentials, so the client sees nothing that it could not have requested itself. Thread safe.
+/// </summary>
 internal sealed class ClusterPoll(ClusterTopology topology, RequestTimeouts timeouts, TlsStore tls) : IDisposable
 {
     /// <summary>The parameter of the URL that asks for one node's part only.</summary>

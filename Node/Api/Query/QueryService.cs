@@ -32,7 +32,10 @@ internal abstract record QueryOutcome
     public static Ended Fail(Failure failure) => new(new WriteResult.NotDone(failure));
 }
 
-/// <summary>Executes a <see cref="QueryRequest"/>, whether it has arrived as JSON or as a call of the provider. Thread safe.</summary>
+/// <summary>
+/// Executes a <see cref="QueryRequest"/>. The JSON API and the calls of the .NET provider both use this class, so that they behave alike.
+/// Thread safe.
+/// </summary>
 internal sealed class QueryService(
     RequestTimeouts timeouts,
     ReadService reads,

@@ -9,8 +9,8 @@ using DistDb.Node.Replication.Reads;
 namespace DistDb.Node.Api.Query;
 
 /// <summary>
-/// Sends the rows of a query at the speed at which the client receives them. After the status was sent, an error can only be reported by
-/// aborting the connection, so that clients do not mistake a partial result for the complete one.
+/// Streams the rows of a query to the client, no faster than the client receives them. Once the HTTP status has been sent, it reports an
+/// error by aborting the connection, because the client could otherwise mistake a partial result for a complete one.
 /// </summary>
 internal sealed class RowStreamWriter(ClusterTopology topology, RequestTimeouts timeouts, ILogger<RowStreamWriter> logger)
 {

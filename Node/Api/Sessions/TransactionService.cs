@@ -39,7 +39,8 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
 }
 
 /// <summary>
-/// Begins interactive transactions and executes their steps, whether these have arrived as JSON or as calls of the provider. Thread safe.
+/// Begins interactive transactions and executes their steps. The JSON API and the calls of the .NET provider both use this class, so that
+/// they behave alike. Thread safe.
 /// </summary>
 internal sealed class TransactionService(
     ClusterTopology topology,

@@ -9,8 +9,8 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Database.Reads;
 
 /// <summary>
-/// Read-only connections to one database file, for queries that run concurrently with the writer. Each query sees the content as of one
-/// commit. Thread safe. Connections are opened when first needed, and kept.
+/// A pool of read-only connections to one database file, so that queries can run concurrently with each other and with the writer. Each
+/// query sees a consistent snapshot of committed data. The pool opens connections on demand, and keeps them for reuse. Thread safe.
 /// </summary>
 internal sealed class ReadPool : IDisposable
 {

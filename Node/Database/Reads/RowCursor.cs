@@ -6,8 +6,9 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Database.Reads;
 
 /// <summary>
-/// The remaining rows of a query, read on demand and as of one commit. It uses one of the pool's connections and prevents SQLite from
-/// resetting the write-ahead log. So dispose it soon, and immediately when <see cref="Stopped"/> is cancelled. Not thread safe.
+/// The remaining rows of a large query result, which are read on demand from a single snapshot. A cursor occupies one of the pool's
+/// connections, and keeps SQLite from resetting the write-ahead log. Dispose it as soon as possible, and immediately when
+/// <see cref="Stopped"/> is cancelled. Not thread safe.
 /// </summary>
 internal sealed class RowCursor : IDisposable
 {

@@ -6,11 +6,12 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Replaces random column names before the writer stores or returns them. In a subquery, view or <c>CREATE TABLE ... AS</c>, SQLite calls
-/// columns with equal names <c>id</c>, <c>id:1</c> to <c>id:4</c>, and gives further ones a random number. Its generator serves all threads
-/// of the process, so it cannot be seeded for one statement. Here the numbers continue with 5.
-/// <para>Names leave SQLite in three places, which call this class: the result of <see cref="StatementRunner.Run"/>, a
-/// <see cref="StatementDescription"/>, and the definition of a new table.</para>
+/// Replaces the random column names that SQLite sometimes generates, which would make replicas differ. If a subquery, a view or <c>CREATE
+/// TABLE ... AS</c> has several columns with the same name, SQLite calls them <c>id</c> and <c>id:1</c> to <c>id:4</c>, and gives any
+/// further ones a random number. We cannot seed that generator for one statement, because all threads of the process share it. This class
+/// continues the numbering with 5 instead.
+/// <para>It is called in the three places where the writer stores or returns column names: the result of <see cref="StatementRunner.Run"/>,
+/// a <see cref="StatementDescription"/>, and the definition of a new table.</para>
 /// </summary>
 internal static partial class RandomColumnNames
 {

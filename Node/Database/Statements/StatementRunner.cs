@@ -4,7 +4,9 @@ using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Statements;
 
-/// <summary>Executes clients' prepared statements, within the connection's time limit and a limit of result bytes.</summary>
+/// <summary>
+/// Executes a client's prepared statement, and enforces the connection's time limit and a limit on the size of the result.
+/// </summary>
 internal sealed unsafe class StatementRunner(Connection connection)
 {
     public const string ResultTooLarge = "The result exceeds the size limit; narrow it with WHERE, LIMIT or fewer columns.";

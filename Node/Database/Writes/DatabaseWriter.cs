@@ -7,15 +7,15 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The only connection that changes a database file. Its lane uses it on one thread at a time. For each log entry it calls
-/// <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and finally <see cref="Commit"/>
-/// or <see cref="Rollback"/>.
-/// <para>The effects of one interactive transaction may be present between entries, on top of a proposed entry, or on top of the earlier
-/// transactions of its group. They are rolled back whenever the writer is needed for something else. The <see cref="WriterStage"/> says
-/// what is open. Only <see cref="Move"/> changes it, and <see cref="CheckStage"/> compares it with the connection whenever a call has run
-/// statements or changed the stage.</para>
-/// <para><see cref="StatementExecutor"/> decides what a statement leaves behind in the connection. The writer's parts have no locks of
-/// their own, so only the writer may use them.</para>
+/// The only connection that modifies a database file. It belongs to the database's lane, and is used by one thread at a time. For each log
+/// entry, the lane calls <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and
+/// finally <see cref="Commit"/> or <see cref="Rollback"/>.
+/// <para>The writer can also contain the uncommitted changes of one interactive transaction: between two entries, on top of a proposed
+/// entry, or on top of the earlier transactions of a commit group. Those changes are rolled back whenever the writer is needed for
+/// something else. The <see cref="WriterStage"/> records what is currently open. Only <see cref="Move"/> changes the stage, and
+/// <see cref="CheckStage"/> compares it with SQLite's own state after every call that has run statements or changed the stage.</para>
+/// <para><see cref="StatementExecutor"/> decides what state a statement may leave behind in the connection. That class and the writer's
+/// other helpers have no locks of their own, so only the writer may use them.</para>
 /// </summary>
 internal sealed class DatabaseWriter : IDisposable
 {

@@ -3,8 +3,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Everything that statements on the writer may depend on, apart from the file. <see cref="StatementExecutor.Open"/> applies all of it to
-/// the connection at once, so that nothing remains from the previous client. Complete a new scope with one of the methods <c>For</c>.
+/// Everything that a statement on the writer may depend on, other than the database file. <see cref="StatementExecutor.Open"/> applies the
+/// whole scope to the connection at once, so that no state is left over from the previous client. After creating a scope, complete it with
+/// one of the methods whose names begin with <c>For</c>.
 /// </summary>
 /// <param name="Rights">The client's permissions, the memory for its results, and the token that interrupts the statements.</param>
 /// <param name="Limit">The time limit of all statements together, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>

@@ -7,17 +7,20 @@ using DistDb.Node.Disk;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Executes every client statement that runs on the writer, and decides what it leaves behind in the connection.
-/// <para>The effect of a write must depend only on the file and the log entry. But all clients share the connection, and the leader's
-/// also sees statements that followers never get: refused and failed ones, reads, and transactions that are rolled back. So the state that
-/// a statement can leave has one of three lifetimes:</para>
+/// Executes every client statement that runs on the writer, and decides what state the statement may leave behind in the connection.
+/// <para>Replicas remain identical only if the effect of a write depends on nothing but the file and the log entry. However, all clients
+/// share the connection, and the leader's connection also runs statements that the followers never see: statements that are refused or
+/// fail, reads, and transactions that are rolled back. To keep these from affecting later writes, all state has one of three
+/// lifetimes:</para>
 /// <list type="bullet">
-/// <item>A statement ends in <see cref="Finish"/>, which decides whether SQLite must forget the schema, and which rowid remains.</item>
-/// <item>An execution has the limits, rights, time and counters of one <see cref="ExecutionScope"/>, from <see cref="Open"/> on.</item>
-/// <item>A transaction, or a single write, has its settings and savepoints until <see cref="EndTransaction"/>.</item>
+/// <item>A statement ends in <see cref="Finish"/>, which decides whether SQLite must reload the schema, and which last rowid is
+/// kept.</item>
+/// <item>Limits, permissions, the time and the counters belong to one <see cref="ExecutionScope"/>, which begins with
+/// <see cref="Open"/>.</item>
+/// <item>The settings and savepoints of a transaction, or of a single write, last until <see cref="EndTransaction"/>.</item>
 /// </list>
-/// <para>docs/architecture.md lists all of this state, including what the savepoint of a write resets. The caller has begun a
-/// <see cref="WriteSavepoint"/>, and rolls it back if a statement fails, unless the transaction is interactive.</para>
+/// <para>docs/architecture.md lists all of this state, including what the savepoint of a write resets. The caller must have begun a
+/// <see cref="WriteSavepoint"/>. If a statement fails, the caller rolls that savepoint back, unless the transaction is interactive.</para>
 /// </summary>
 /// <param name="options">The limits of clients' statements.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>

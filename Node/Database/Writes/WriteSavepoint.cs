@@ -4,12 +4,13 @@ using DistDb.Node.Database.Changes;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// The savepoint of a write, so that it can fail without affecting other writes of the entry.
-/// <para>The effect of a write must depend only on the content, the write and the entry's context. SQLite's last rowid and number of
-/// changes survive a rollback but not a restart, so they are set to 0 and 1 before each write. Replicas use the same savepoints as the
-/// leader, because full-text indexes write their data at savepoints.</para>
-/// <para>A savepoint copies each changed page to a temporary file. So the first write of a transaction has none, unless virtual tables
-/// could notice that. If it fails, the transaction begins again.</para>
+/// The savepoint around a write, which allows the write to fail without affecting the other writes in the same log entry.
+/// <para>The effect of a write must depend only on the data, the write itself and the entry's context. SQLite's last rowid and count of
+/// changes would break this rule, because they survive a rollback but not a restart, so they are reset to 0 and 1 before each write.
+/// Followers must also use the same savepoints as the leader, because full-text indexes flush their data at each savepoint.</para>
+/// <para>A savepoint is expensive, since it copies every changed page to a temporary file. The first write of a transaction therefore runs
+/// without one, unless a virtual table could notice the difference. If that write fails, the whole SQLite transaction is begun
+/// again.</para>
 /// </summary>
 internal sealed class WriteSavepoint(
     Connection connection,

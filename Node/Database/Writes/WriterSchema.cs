@@ -5,8 +5,8 @@ using DistDb.Node.Database.Statements;
 namespace DistDb.Node.Database.Writes;
 
 /// <summary>
-/// Follows the schema while writes change it or are rolled back: discards what was derived from the previous schema, and rejects
-/// definitions with which later writes could fail inside SQLite.
+/// Keeps track of the schema while writes change it or are rolled back. It discards everything that was derived from the previous schema,
+/// and rejects definitions that could make later writes fail inside SQLite.
 /// </summary>
 /// <param name="changes">Has the definitions of the changed tables.</param>
 /// <param name="foreignKeys">Whether the database enforces foreign keys.</param>

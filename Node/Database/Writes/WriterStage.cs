@@ -1,6 +1,9 @@
 namespace DistDb.Node.Database.Writes;
 
-/// <summary>What the SQLite transaction of a <see cref="DatabaseWriter"/> contains. docs/architecture.md lists the transitions.</summary>
+/// <summary>
+/// Describes what the open SQLite transaction of a <see cref="DatabaseWriter"/> contains. docs/architecture.md lists the allowed
+/// transitions.
+/// </summary>
 internal enum WriterStage
 {
     /// <summary>Nothing. The transaction only keeps other programs from writing to the file.</summary>

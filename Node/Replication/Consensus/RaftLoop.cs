@@ -8,19 +8,21 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// Owns the Raft core and writes the log. Its passes run one at a time, on its own thread or on the thread that has an input.
-/// <para>Safety depends on the order of its steps. It processes all waiting inputs first, so that one disk sync covers all of them. Then,
-/// for each <see cref="Ready"/>:</para>
+/// Drives the Raft core, and writes its log to disk. The loop works in passes, and only one pass runs at a time, either on the loop's own
+/// thread or on the thread that delivers an input.
+/// <para>Each pass first processes all waiting inputs, so that one disk sync covers all of them. It then does the following for each
+/// <see cref="Ready"/>. Raft's safety depends on this order, because a node must never promise anything that it could forget in a
+/// crash:</para>
 /// <list type="number">
-/// <item>Publish leadership changes on this node, and the commit index as far as the entries are on its disk.</item>
-/// <item>Send the leader's entries. They promise nothing, so they can travel while this node's disk writes.</item>
-/// <item>Write term, vote and entries, and sync the disk.</item>
+/// <item>Announce leadership changes within this node, and the commit index for those entries that are already on its disk.</item>
+/// <item>Send the leader's new entries. These messages promise nothing, so they can travel while this node is writing to its disk.</item>
+/// <item>Write the term, the vote and the entries, and sync the disk.</item>
 /// <item>Send the messages that depend on what was written.</item>
-/// <item>Report the write to the core, and the rest of the commit index to the scheduler.</item>
+/// <item>Report the completed write to the core, and the rest of the commit index to the scheduler.</item>
 /// </list>
-/// <para>Entries reach the core only if the log has room for them, because after that, they cannot be refused.</para>
-/// <para>If the disk fails, the loop ends and the node stops. After a failed sync, the state of the file is unknown until it is read again,
-/// so a retry would not be safe.</para>
+/// <para>Entries are given to the core only if the log has room for them, because they cannot be refused afterwards.</para>
+/// <para>If the disk fails, the loop ends and the node stops. Retrying would not be safe, because the content of a file is unknown after a
+/// failed sync until the file is read again.</para>
 /// </summary>
 internal sealed class RaftLoop : IDisposable
 {

@@ -3,8 +3,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// Confirms linearizable reads in rounds: while a majority confirms one round, new reads wait for the next. So one exchange serves any
-/// number of reads. A round without a response (the leader failed, a message was lost) is repeated. Used by the Raft loop only.
+/// Batches the quorum checks for linearizable reads. While a majority is confirming one round of reads, new reads wait for the next round,
+/// so a single exchange of messages serves any number of reads. If a round gets no response, because the leader has failed or a message was
+/// lost, it is repeated. Only the Raft loop uses this class.
 /// </summary>
 /// <param name="core">Confirms the rounds.</param>
 /// <param name="lease">Is renewed by the rounds while it is wanted.</param>

@@ -4,8 +4,8 @@ using DistDb.Node.Platform;
 namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
-/// Runs work on one thread at a time. If the executor is idle, a thread can run its work itself, which is cheaper than waking another one.
-/// The executor's own thread does the rest, and the work that becomes due over time (ADR 10). Thread safe.
+/// Runs work on one thread at a time. If the executor is idle, the calling thread can run the work itself, which is cheaper than waking
+/// another thread. The executor's own thread runs all other work, including the work that becomes due as time passes (ADR 10). Thread safe.
 /// </summary>
 /// <param name="work">Does all waiting work. Returns the timestamp at which it must be called again.</param>
 internal sealed class SerialExecutor(Func<long> work, NodeRuntime runtime)

@@ -3,8 +3,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Decides what a node may do with one of its files, depending on what is known about its content. Immutable and without a clock, thread or
-/// disk: each event returns the next state. Only <see cref="RepairCoordinator"/> applies events; docs/architecture.md has their table.
+/// Records what a node knows about the content of one database file, and decides what the node may do with that file. It is an immutable
+/// state machine without a clock, thread or disk, in which each event returns the next state. Only <see cref="RepairCoordinator"/> applies
+/// events. docs/architecture.md has the table of transitions.
 /// </summary>
 internal sealed record FileHealth
 {

@@ -10,10 +10,11 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Owns the repair of this node's files (ADR 44), and makes every change of a <see cref="FileHealth"/>. It reads in the order of a repair:
-/// a file is suspected, condemned, set aside, installed as a copy, and confirmed. Thread safe; a member that moves files needs their lanes.
+/// Repairs this node's database files (ADR 44), and makes every change to a <see cref="FileHealth"/>. Its members appear in the order of a
+/// repair: a file is suspected, condemned and set aside, and then a copy is installed and confirmed. Thread safe, but a member that moves
+/// files requires the lanes of those files.
 /// <para><see cref="VerdictHandler"/> and <see cref="DivergenceHandler"/> decide which files are bad, and <see cref="CopyRequests"/>
-/// fetches the copies.</para>
+/// fetches the copies from other nodes.</para>
 /// </summary>
 internal sealed partial class RepairCoordinator(
     NodeFolder folder,

@@ -9,8 +9,9 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Compares this node's content with its peers' in the background (ADR 9). The leader coordinates the regular verifications, and those that
-/// nodes need after a start or a copy. Any node coordinates those for its operator, and those of a single database. Thread safe.
+/// Compares this node's data with that of the other nodes in the background, to detect replicas that have diverged (ADR 9). The leader
+/// coordinates the scheduled verifications, and those that a node needs after it has started or copied a database. Any node can coordinate
+/// a verification that its operator has requested, or one of a single database. Thread safe.
 /// </summary>
 /// <param name="options">The intervals.</param>
 /// <param name="position">How far the databases have applied the log.</param>

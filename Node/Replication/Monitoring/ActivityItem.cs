@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 
 namespace DistDb.Node.Replication.Monitoring;
 
-/// <summary>A running statement or an open transaction, as an element of <c>GET /activity</c>.</summary>
+/// <summary>A running statement or an open transaction, in the form in which <c>GET /activity</c> lists it.</summary>
 /// <param name="Id">Unique in the cluster; see <see cref="ActivityId"/>.</param>
 /// <param name="Kind"><c>read</c>, <c>write</c> or <c>transaction</c>.</param>
 /// <param name="Sql">Its SQL; of a transaction, the last statement. Shortened, and without parameters.</param>

@@ -6,17 +6,20 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Offline;
 
 /// <summary>
-/// The writes that this node has accepted without a majority, with a queue for each database (ADR 39). It decides what is sent and what the
-/// answers mean, and has no clock or network. Thread safe. Changes are on disk before they take effect.
-/// <para>Why each write is executed exactly once:</para>
+/// Stores the offline writes that this node has accepted while it could not reach a majority, in one queue for each database (ADR 39). It
+/// decides which writes to send and what the leader's responses mean, but has no clock or network of its own. Every change is written to
+/// disk before it takes effect. Thread safe.
+/// <para>Three rules ensure that each write is executed exactly once:</para>
 /// <list type="number">
-/// <item>A round begins with an epoch start. After it, the leader rejects everything that was sent before, also by an earlier
-/// process.</item>
-/// <item>The epoch start returns the receipts, so the outbox knows which of its writes were executed. It sends the others, once.</item>
-/// <item>A receipt is deleted only after its write has left the disk (<see cref="OfflineContext.Settled"/>).</item>
+/// <item>Each round begins by starting a new epoch. From then on, the leader rejects everything that was sent earlier, even by an earlier
+/// process of this node.</item>
+/// <item>Starting the epoch returns the receipts of the writes that have been executed. The outbox sends each of the other writes
+/// once.</item>
+/// <item>A receipt is deleted only after its write has been removed from this node's disk (<see cref="OfflineContext.Settled"/>).</item>
 /// </list>
-/// <para>Each write names the one before it, so none overtakes a write that has failed. If a client repeats a first attempt whose outcome
-/// it has not learned, the receipt of that attempt identifies the repetition (<see cref="OfflineContext.Seen"/>).</para>
+/// <para>Each write refers to the write before it, so it cannot overtake one that has failed. If a client retries a write without knowing
+/// the outcome of its first attempt, the receipt of that attempt identifies the retry as a duplicate
+/// (<see cref="OfflineContext.Seen"/>).</para>
 /// </summary>
 internal sealed class Outbox : IDisposable
 {

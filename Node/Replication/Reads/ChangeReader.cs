@@ -7,7 +7,7 @@ using DistDb.Node.Replication.Consensus;
 
 namespace DistDb.Node.Replication.Reads;
 
-/// <summary>Reads the change feeds of this node's databases. Thread safe.</summary>
+/// <summary>Reads the change feeds of this node's databases for clients. Thread safe.</summary>
 /// <param name="changesBytesMax">See <see cref="WriteOptions.ChangesBytesMax"/>.</param>
 internal sealed class ChangeReader(
     RequestTimeouts timeouts,

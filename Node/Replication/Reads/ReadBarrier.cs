@@ -7,8 +7,8 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Reads;
 
 /// <summary>
-/// Makes a read wait until this node's files have what it must see. Every read for a client passes it first: queries, transactions, backups
-/// and the change feed. Thread safe.
+/// Makes a read wait until this node's files contain all writes that its consistency level requires. Every read for a client must pass the
+/// barrier first, including queries, transactions, backups and the change feed. Thread safe.
 /// </summary>
 /// <param name="scheduler">May delay entries on a follower.</param>
 /// <param name="position">What the files have, and what clients may know.</param>

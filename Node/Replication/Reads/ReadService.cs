@@ -8,7 +8,7 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication.Reads;
 
-/// <summary>Reads from this node's databases, with a chosen consistency. Thread safe.</summary>
+/// <summary>Executes reads on this node's databases, at the consistency level that the client has chosen. Thread safe.</summary>
 internal sealed class ReadService(
     ReadBarrier barrier,
     ReplicaPosition position,

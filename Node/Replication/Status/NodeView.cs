@@ -8,8 +8,8 @@ using DistDb.Node.Replication.Writes;
 namespace DistDb.Node.Replication.Status;
 
 /// <summary>
-/// The state of a node, for its status and its metrics. The values are read one after the other while the node runs, so a later one can be
-/// slightly newer than an earlier one.
+/// The state of a node, as shown in its status and its metrics. It is not an atomic snapshot: the values are read one after another while
+/// the node is running, so some of them can be slightly newer than others.
 /// </summary>
 internal sealed record NodeView
 {

@@ -67,10 +67,11 @@ internal abstract record TransactionPlace
 }
 
 /// <summary>
-/// An interactive transaction, on the client's node. Only <see cref="Move"/> changes its stage, and until it ends, only
-/// <see cref="Relocate"/> and <see cref="Resume"/> change its place. Not thread safe, except for <see cref="Stage"/>,
-/// <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>, <see cref="FollowLeader"/>, <see cref="ReportProgress"/> and
-/// <see cref="FindTimeout"/>.
+/// An interactive transaction, on the node to which its client is connected. Its <see cref="TransactionStage"/> says how far it has come,
+/// and only <see cref="Move"/> changes that. Its <see cref="TransactionPlace"/> says where its statements run, and until the transaction
+/// ends, only <see cref="Relocate"/> and <see cref="Resume"/> change that.
+/// <para>Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>,
+/// <see cref="FollowLeader"/>, <see cref="ReportProgress"/> and <see cref="FindTimeout"/>.</para>
 /// </summary>
 internal sealed class Transaction(
     Guid id,

@@ -3,8 +3,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Lets a follower without active clients collect entries, so that they share one SQLite commit (ADR 10). The entries are already in its
-/// log. A client that needs them ends the delay. Part of the <see cref="WriteScheduler"/>; not thread safe.
+/// Lets a follower without active clients collect several entries and apply them in one SQLite commit, which saves work (ADR 10). The delay
+/// puts no data at risk, because the entries are already in the follower's log, and it ends as soon as a client needs them. This class is
+/// part of the <see cref="WriteScheduler"/>, and is not thread safe.
 /// </summary>
 /// <param name="position">The last applied entry, and the requests that wait for a later one.</param>
 /// <param name="hasOwnWrites">Whether clients of this node wait for writes.</param>

@@ -14,11 +14,12 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Makes the leader's log entries (ADR 1). It takes the waiting writes of a database, executes them in one open SQLite transaction,
-/// proposes those that have succeeded, and commits the transaction when the log has committed the entry. An operation is only tried, and
-/// replayed once it is committed. All workers use it at once.
-/// <para>It answers only the writes that get no entry: those that failed, and repetitions of earlier ones. The clients' nodes answer all
-/// others when they apply the entry.</para>
+/// Creates log entries on the leader (ADR 1). It takes the waiting writes of a database, executes them in one SQLite transaction, and
+/// proposes the successful ones as an entry. The SQLite transaction stays open until the log has committed that entry. An administrative
+/// operation is handled differently: it is only tried out, and is executed again once it is committed. All workers use this class
+/// concurrently.
+/// <para>It answers only those writes that do not become part of an entry, because they have failed or are duplicates of earlier writes.
+/// Every other write is answered by its client's node, when that node applies the entry.</para>
 /// </summary>
 /// <param name="disks">Scales the limits that an entry records to the size of the disk.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>

@@ -1,9 +1,10 @@
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Lets the leader wait briefly for the clients that it has just answered. Otherwise the first of their next writes would get its own log
-/// entry, and all others would wait for that (ADR 10). This helps only if the clients write again at once, so the pacer pauses if they do
-/// not. It does not wait after a batch of a single client. Part of the <see cref="WriteScheduler"/>; not thread safe.
+/// Lets the leader wait a moment for the next writes of the clients that it has just answered, so that those writes share a batch.
+/// Otherwise the first of them would get a log entry of its own, and all others would have to wait for that entry (ADR 10). Waiting helps
+/// only if the clients write again immediately, so the pacer turns itself off for a while if they do not. It never waits after a batch from
+/// a single client. This class is part of the <see cref="WriteScheduler"/>, and is not thread safe.
 /// </summary>
 internal sealed class BatchPacer(TimeProvider time)
 {

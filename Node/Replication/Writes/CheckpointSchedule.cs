@@ -4,8 +4,9 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Decides when the changed files are synced, one at a time. Such a checkpoint lets the log be truncated, and leaves few files to examine
-/// at a start. Part of the <see cref="WriteScheduler"/>; not thread safe.
+/// Decides when to take a checkpoint, which syncs the changed database files to disk one at a time. After a checkpoint, the log can be
+/// truncated, and a restarted node has only a few files to examine. This class is part of the <see cref="WriteScheduler"/>, and is not
+/// thread safe.
 /// </summary>
 /// <param name="log">How much the log may grow between two checkpoints.</param>
 /// <param name="changedMax">How many files may change between two checkpoints.</param>

@@ -11,8 +11,8 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Applies entries of the log to their lane, on every node: with the effect that the leader recorded. Consecutive entries of a database
-/// share a SQLite commit if they can. All workers use it at once.
+/// Applies log entries to their databases on every node, and checks that each has the effect that the leader recorded. Consecutive entries
+/// of a database share one SQLite commit where possible. All workers use this class concurrently.
 /// </summary>
 internal sealed partial class EntryApplier(
     DatabaseSet databases,

@@ -24,8 +24,9 @@ internal enum EntryStage
 }
 
 /// <summary>
-/// An entry that was executed but is not in the files yet: the leader's proposal, or a follower's replay. Several replayed entries that
-/// share a SQLite commit count as the last of them. Only the <see cref="WriteScheduler"/> changes its stage.
+/// A log entry that has been executed, but whose SQLite transaction is not committed yet. It is either the leader's proposal or a
+/// follower's replay. If several replayed entries share one SQLite commit, the last of them represents all. Only the
+/// <see cref="WriteScheduler"/> changes the stage of an open entry.
 /// </summary>
 /// <param name="scope">Its lanes.</param>
 /// <param name="index">Its position in the log; zero for a proposal.</param>

@@ -10,19 +10,19 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// The writes of this node's clients that have no result yet. Sends each to the leader, repeatedly if necessary, and recognizes it in the
-/// log. Thread safe; never calls other components while holding its lock.
-/// <para>Why each write is applied exactly once, even if messages are lost or repeated or nodes fail, without storing anything on
-/// disk:</para>
+/// Tracks the writes of this node's clients until they have a result. It sends each write to the leader, resends it if necessary, and
+/// recognizes it when it appears in the log. Thread safe; it never calls other components while holding its lock.
+/// <para>Each write is applied exactly once, even if messages are lost or duplicated or nodes fail, and nothing has to be stored on disk
+/// for that. Three rules provide this guarantee:</para>
 /// <list type="number">
-/// <item>An attempt is addressed to the leader of one term, and only that leader may append it, and only in that term.</item>
-/// <item>Within its term, the leader ignores repeated attempts (<see cref="DuplicateFilter"/>).</item>
-/// <item>An attempt for another term is sent only after an entry of a later term than the last attempt's is committed, and the write's lane
-/// has applied its entries before that one. Terms never decrease along the log, so this node has seen every entry of the earlier term that
-/// could contain the write: it was in none of them.</item>
+/// <item>Each attempt is addressed to the leader of one term. Only that leader may append it to the log, and only during that term.</item>
+/// <item>Within its term, the leader ignores duplicate attempts (<see cref="DuplicateFilter"/>).</item>
+/// <item>The write is sent to the leader of a later term only after an entry of a term later than the last attempt's has been committed,
+/// and the write's lane has applied all of its entries before that one. Terms never decrease along the log, so by then this node has seen
+/// every entry that could contain the earlier attempt, and knows that none of them did.</item>
 /// </list>
-/// <para>No write overtakes a detached one, whose client has not waited: each attempt names the last detached write to its database, and
-/// the leader accepts the attempt only after that write.</para>
+/// <para>A write never overtakes a detached write, which is one whose client did not wait for the result. Each attempt refers to the last
+/// detached write to its database, and the leader accepts the attempt only after that write.</para>
 /// </summary>
 internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions options, NodeRuntime runtime)
 {

@@ -10,10 +10,10 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Decides when the entries of each <see cref="Lane"/> are executed, answered, committed or rolled back, and when workers do other work or
-/// sleep. It has no thread, disk or network. docs/architecture.md has the table of its priorities.
-/// <para>Any thread may report events. Only workers call <see cref="Next"/>, and report what their steps did. A lane has at most one
-/// worker and one open entry, and only the log decides whether that is applied (ADR 1).</para>
+/// Decides when the entries of each <see cref="Lane"/> are executed, answered, committed or rolled back, and when the workers do other work
+/// or sleep. It only makes decisions, and has no thread, disk or network of its own. docs/architecture.md lists its priorities.
+/// <para>Any thread may report events to the scheduler, but only workers call <see cref="Next"/> and report the results of their steps. A
+/// lane has at most one worker and one open entry at a time, and the log alone decides whether that entry is applied (ADR 1).</para>
 /// </summary>
 internal sealed class WriteScheduler
 {

@@ -7,7 +7,7 @@ using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Replicates the writes of this node's clients, and operations. Thread safe.</summary>
+/// <summary>The entry point for replicating the writes of this node's clients, and for administrative operations. Thread safe.</summary>
 internal sealed class WriteService(
     ClusterTopology topology,
     RequestTimeouts timeouts,

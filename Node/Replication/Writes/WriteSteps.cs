@@ -9,7 +9,8 @@ using DistDb.Node.Replication.Transactions;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>
-/// Passes each step of the <see cref="WriteScheduler"/> to the component that performs it. It has no state. All workers use it at once.
+/// Dispatches each step that the <see cref="WriteScheduler"/> has chosen to the component that performs it. It has no state, so all workers
+/// can use it concurrently.
 /// </summary>
 internal sealed class WriteSteps(
     DatabaseSet databases,

@@ -6,7 +6,10 @@ using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>The only threads that write the databases. Each performs the steps that the <see cref="WriteScheduler"/> gives it.</summary>
+/// <summary>
+/// The only threads that write to the databases. Each worker repeatedly asks the <see cref="WriteScheduler"/> for the next step, and
+/// performs it.
+/// </summary>
 /// <param name="stopped">Cancelled by <see cref="Stop"/>, so that steps stop waiting for the Raft loop. This class disposes it.</param>
 internal sealed class WriteWorkers(
     WriteScheduler scheduler,
