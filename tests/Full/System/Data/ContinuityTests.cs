@@ -11,8 +11,11 @@ namespace DistDb.Tests.System.Data;
 
 /// <summary>
 /// Counts the exceptions of an application that never retries, while nodes restart, crash and freeze. Each of its instances has eight
-/// callers, and knows only the node beside it. The large form has 20 rounds of each event.
+/// callers, and knows only the node next to it. The large form has 20 rounds of each event.
+/// <para>These tests run alone, because the load of other tests can stall a node for half a second. The leader treats such a node as
+/// failed and takes the write lock away from it, so the counts would include a failure that the test has not caused.</para>
 /// </summary>
+[Collection(nameof(AloneInProcess))]
 public sealed class ContinuityTests(ITestOutputHelper output)
 {
     private const int CallerCount = 8;
@@ -53,6 +56,7 @@ public sealed class ContinuityTests(ITestOutputHelper output)
         }
 
         output.WriteLine($"{_saves.Count} saves; {restarts.Count} exceptions in restarts, {failovers.Count} failovers with exceptions.");
+        restarts.Concat(failovers).ToList().ForEach(output.WriteLine);
         instances.ForEach(instance => instance.Dispose());
         restarts.Should().BeEmpty();
         failovers.Should().HaveCountLessThanOrEqualTo(instanceCount == 1 ? 0 : 2 * _roundCount / 10);
@@ -178,7 +182,7 @@ public sealed class ContinuityTests(ITestOutputHelper output)
                     _saves[number] = e.ToString().Contains("unknown", StringComparison.OrdinalIgnoreCase) ? null : false;
                     if (instance.Node != failed)
                     {
-                        errors.Enqueue($"beside node {instance.Node.Id}: {e.Message} {e.InnerException?.Message}");
+                        errors.Enqueue($"{DateTime.UtcNow:HH:mm:ss.fff}, next to node {instance.Node.Id}: {e.Message} {e.InnerException?.Message}");
                     }
                 }
             }
