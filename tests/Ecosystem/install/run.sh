@@ -35,7 +35,8 @@ mv "$work/MyProject" "$work/Moved"
 rm -r "$work/cache"
 dotnet run --project "$work/Moved"
 
-for tutorial in docs/tutorials/*.md; do
+sed -n '/^## Kill a node/,/^## Quick start/p' README.md >"$work/demonstration.md"
+for tutorial in "$work/demonstration.md" docs/tutorials/*.md; do
   echo "Following $tutorial ..."
   export_todo_ports
   script=$(commands_of "$tutorial")

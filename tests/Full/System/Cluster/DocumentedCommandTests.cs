@@ -30,12 +30,15 @@ public sealed class DocumentedCommandTests : IDisposable
 
     private static readonly string[] _commandStarts = ["distdb ", "sqlite3 main.db ", "openssl rand -hex 32 >", TokenVariable];
 
-    /// <summary>Other tests start nodes, follow changes, move databases, and restore scheduled backups.</summary>
+    /// <summary>Other tests start nodes and applications, follow changes, move databases, and restore scheduled backups.</summary>
     private static readonly string[] _testedElsewhere =
     [
         "distdb cluster ",
         "distdb master ",
         "distdb node ",
+        "distdb run --file ./notes.db ",
+        "curl localhost:5001",
+        "curl -X POST localhost:5001",
         "distdb recover ",
         "distdb changes ",
         "distdb move ",
@@ -152,6 +155,10 @@ public sealed class DocumentedCommandTests : IDisposable
                 // The lines after it use the variable, or have the rest of the request.
                 session += line + "\n";
             }
+            else if (_testedElsewhere.Any(command => line.StartsWith(command, StringComparison.Ordinal)))
+            {
+                continue;
+            }
             else if (isShell && line.StartsWith("curl ", StringComparison.Ordinal) && !line.Contains("--cacert", StringComparison.Ordinal))
             {
                 yield return line;
@@ -159,7 +166,6 @@ public sealed class DocumentedCommandTests : IDisposable
             else if (
                 isShell
                 && !line.Contains("s3://", StringComparison.Ordinal)
-                && !_testedElsewhere.Any(command => line.StartsWith(command, StringComparison.Ordinal))
                 && _commandStarts.Any(start => line.StartsWith(start, StringComparison.Ordinal))
             )
             {

@@ -18,10 +18,15 @@ public sealed partial class TutorialTests : IDisposable
     [InlineData("first-cluster")]
     [InlineData("existing-application")]
     [InlineData("new-application")]
-    public async Task Tutorial_works_as_written(string name)
+    public Task Tutorial_works_as_written(string name) => FollowAsync(Repository.Read($"docs/tutorials/{name}.md"));
+
+    [Fact]
+    public Task The_application_in_the_README_survives_a_killed_node() =>
+        FollowAsync(Repository.Read("README.md").Split("\n## ").Single(part => part.StartsWith("Kill a node", StringComparison.Ordinal)));
+
+    private async Task FollowAsync(string document)
     {
         Prerequisites.Program("curl");
-        var document = Repository.Read($"docs/tutorials/{name}.md");
         var nodePort = FreePorts.Find(3);
         var webPort = FreePorts.Find(3);
         var script = string.Concat(Markdown.CodeBlocks("sh", document).Skip(1));
