@@ -29,6 +29,7 @@ dotnet tool restore --verbosity quiet
 dotnet docfx metadata "$source/docfx.json" --logLevel error
 dotnet docfx build "$source/docfx.json" --warningsAsErrors --logLevel warning
 node search.mjs "$site"
+node check-search.mjs "$site"
 # It contains paths of this machine, and no page needs it.
 rm "$site/manifest.json"
 echo "The site is in $site."
