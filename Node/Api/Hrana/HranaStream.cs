@@ -65,6 +65,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     // Whether a statement of that transaction has failed or was skipped. If it then commits nothing, another attempt still could.
     private bool _mayDiffer;
+
+    // Whether the transaction was lost because its commit in the current request has violated a deferred foreign key.
+    private bool _isLostAtCommit;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
@@ -95,6 +98,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
     private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
 
+    /// <summary>
+    /// Whether the next statement belongs to a transaction in every attempt of the request. If a commit has left the transaction lost here,
+    /// it may have ended it in another attempt, which then executes the following writes on their own.
+    /// </summary>
+    private bool IsOpenInAllAttempts => !IsAutocommit && !(_session.IsLost && _isLostAtCommit);
+
     private UnusedKeys Unused => field ??= new(WriteTombstoneAsync);
 
     /// <summary>Makes the errors of a request final; see <see cref="UnusedKeys"/>. Call it after the last statement.</summary>
@@ -113,7 +122,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
-        _commitKey = null;
+        (_commitKey, _isLostAtCommit) = (null, false);
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -260,6 +269,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         if (request.Key is not null && MovesBoundary(failure, shape, transaction))
         {
             Lose(failure, isReported: true);
+            _isLostAtCommit = transaction is not null && shape.Control is not null;
         }
 
         if (failure.Code == FailureCode.Unauthorized)
@@ -283,7 +293,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(IReadOnlyList<HranaStep> steps, HranaRequest request)
     {
         RepeatableBatch.Require(steps, request);
-        var (outcomes, isOpen) = (new List<HranaOutcome>(), !IsAutocommit);
+        var (outcomes, isOpen) = (new List<HranaOutcome>(), IsOpenInAllAttempts);
         while (outcomes.Count < steps.Count)
         {
             var step = steps[outcomes.Count];
@@ -302,7 +312,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             if (holds)
             {
                 outcomes.Add(await ExecuteAsync(step.Statement, next));
-                isOpen = !IsAutocommit;
+                isOpen = IsOpenInAllAttempts;
             }
             else
             {
@@ -325,14 +335,23 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         for (var (i, hasNext) = (0, statements.MoveNext()); hasNext; i++)
         {
             var statement = new HranaStatement(new(statements.Current.Text, StatementParameters.None), false);
-            var key = request.Key is null ? null : KeyOf(new(statement.Statement.Sql), request.At(i));
             hasNext = statements.MoveNext();
             if ((await ExecuteAsync(statement, request.At(i) with { HasMore = hasNext })).Failure is { } failure)
             {
-                // Another attempt may get past this statement. It then stops at the first write that has a tombstone.
-                for (var isOpen = !IsAutocommit; key is null && hasNext && request.Key is not null; hasNext = statements.MoveNext())
+                // Another attempt may get past this statement, so a tombstone must stop it at its next write or commit. A commit checks its
+                // key only if it has writes, so the statements after a transaction that reads or rolls back need tombstones too.
+                var (isOpen, isStopped) = (IsOpenInAllAttempts, WriteSyntax.IsWrite(statement.Statement.Sql));
+                for (i++; hasNext && request.Key is not null; (i, hasNext) = (i + 1, statements.MoveNext()))
                 {
-                    key = Skip(new(statements.Current.Text), request.At(++i), ref isOpen);
+                    var shape = new StatementShape(statements.Current.Text);
+                    if (isOpen || !isStopped)
+                    {
+                        Skip(shape, request.At(i), ref isOpen);
+                    }
+
+                    isStopped =
+                        shape.Control?.Verb is not (TransactionVerb.Rollback or TransactionVerb.RollbackTo)
+                        && (isStopped || WriteSyntax.IsWrite(statements.Current.Text));
                 }
 
                 return failure;
@@ -388,7 +407,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <param name="isSkipped">Whether it is not executed. Then BEGIN stands for its whole transaction.</param>
     /// <param name="isOpen">Whether a transaction is open before it; null if it is the stream's next statement.</param>
     private string? KeyOf(StatementShape statement, HranaRequest request, bool isSkipped = false, bool? isOpen = null) =>
-        (isOpen ?? !IsAutocommit, statement.Control) switch
+        (isOpen ?? IsOpenInAllAttempts, statement.Control) switch
         {
             _ when request.Key is null => null,
             (false, null) => statement is { IsOfSession: false, IsRead: false } ? request.StatementKey : null,
@@ -398,14 +417,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             _ => null,
         };
 
-    /// <summary>Takes note of a statement that this attempt does not execute. Returns its key, or null.</summary>
+    /// <summary>Takes note of a statement that this attempt does not execute.</summary>
     /// <param name="isOpen">Whether the transaction is still open in an attempt that executes the statement.</param>
-    private string? Skip(StatementShape statement, HranaRequest request, ref bool isOpen)
+    private void Skip(StatementShape statement, HranaRequest request, ref bool isOpen)
     {
-        var key = KeyOf(statement, request, isSkipped: true, isOpen);
-        NoteUnused(key, failure: null, request);
+        NoteUnused(KeyOf(statement, request, isSkipped: true, isOpen), failure: null, request);
         (_mayDiffer, isOpen) = (true, isOpen && !EndsTransaction(statement));
-        return key;
     }
 
     private bool EndsTransaction(StatementShape statement) =>
@@ -628,7 +645,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private void Lose(Failure loss, bool isReported)
     {
         DropTransaction();
-        _loss = loss;
+        (_loss, _isLostAtCommit) = (loss, false);
         _session.Lose(isReported);
     }
 

@@ -204,6 +204,12 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [InlineData("after_rollback", "BEGIN IMMEDIATE;WRITE?;TEST?;ROLLBACK?;WRITE?", 0, 1)]
     [InlineData("chain_of_savepoints", "SAVEPOINT a;WRITE?;SAVEPOINT b?;TEST?;RELEASE a?;WRITE?", 0, 2)]
     [InlineData("second_begin", "BEGIN IMMEDIATE;INSERT OR ROLLBACK INTO valid SELECT text FROM input;BEGIN;WRITE;COMMIT", 1, 1)]
+    [InlineData("script_before_empty_commit", "script TEST;BEGIN;SELECT 1;COMMIT;WRITE", 0, 1)]
+    [InlineData("script_with_empty_commit", "script BEGIN;TEST;COMMIT;WRITE", 0, 1)]
+    [InlineData("script_with_rollback", "script TEST;SAVEPOINT a;WRITE;ROLLBACK;WRITE", 0, 1)]
+    [InlineData("script_with_rollback_to", "script BEGIN;TEST;SAVEPOINT a;WRITE;ROLLBACK TO a;COMMIT;WRITE", 0, 1)]
+    [InlineData("after_deferred_violation", "BEGIN;INSERT INTO child SELECT text FROM input;COMMIT;WRITE", 0, 1)]
+    [InlineData("item_after_deferred_violation", "SAVEPOINT a;INSERT INTO child SELECT text FROM input;RELEASE a|WRITE", 0, 1)]
     public async Task Attempt_that_gets_further_or_less_far_than_the_first_changes_nothing(
         string database,
         string request,
@@ -577,7 +583,14 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     private async Task<HranaClient> OpenWithInputAsync(string database)
     {
         var stream = await OpenAsync(database);
-        string[] tables = ["CREATE TABLE input AS SELECT '1' AS text", "CREATE TABLE valid(text CHECK (json_valid(text)))"];
+        string[] tables =
+        [
+            "CREATE TABLE input AS SELECT '1' AS text",
+            "CREATE TABLE valid(text CHECK (json_valid(text)))",
+            "CREATE TABLE parent(text PRIMARY KEY)",
+            "INSERT INTO parent VALUES ('1')",
+            "CREATE TABLE child(text REFERENCES parent DEFERRABLE INITIALLY DEFERRED)",
+        ];
         await ExecuteAsync(new(api.Cluster.Master, database), tables);
         return stream;
     }
