@@ -182,7 +182,9 @@ public sealed class ContinuityTests(ITestOutputHelper output)
                     _saves[number] = e.ToString().Contains("unknown", StringComparison.OrdinalIgnoreCase) ? null : false;
                     if (instance.Node != failed)
                     {
-                        errors.Enqueue($"{DateTime.UtcNow:HH:mm:ss.fff}, next to node {instance.Node.Id}: {e.Message} {e.InnerException?.Message}");
+                        errors.Enqueue(
+                            $"{DateTime.UtcNow:HH:mm:ss.fff}, next to node {instance.Node.Id}: {e.Message} {e.InnerException?.Message}"
+                        );
                     }
                 }
             }
