@@ -7,7 +7,7 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication;
 
 /// <summary>
-/// Contains the damage from a bug in DistDb, so that only one statement fails or one database stops instead of the whole node (ADR 44).
+/// Limits the damage from a bug in DistDb, so that only one statement fails or one database stops instead of the whole node (ADR 44).
 /// Thread safe.
 /// </summary>
 internal sealed partial class InternalErrors(DatabaseSet databases, ILogger logger)

@@ -1,7 +1,7 @@
 namespace DistDb.Node.Telemetry;
 
 /// <summary>
-/// Runs background tasks that nothing awaits, and logs their failures, which would otherwise go unnoticed. It is meant for tasks that are
+/// Logs the failures of background tasks that nothing else awaits, which would otherwise go unnoticed. It is meant for tasks that are
 /// started again whenever they are needed.
 /// </summary>
 internal static partial class BackgroundTask

@@ -67,7 +67,7 @@ internal abstract record TransactionPlace
 }
 
 /// <summary>
-/// An interactive transaction, on the node to which its client is connected. Its <see cref="TransactionStage"/> says how far it has come,
+/// An interactive transaction, on the node where its client began it. Its <see cref="TransactionStage"/> says how far it has come,
 /// and only <see cref="Move"/> changes that. Its <see cref="TransactionPlace"/> says where its statements run, and until the transaction
 /// ends, only <see cref="Relocate"/> and <see cref="Resume"/> change that.
 /// <para>Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>,
