@@ -91,7 +91,7 @@ internal sealed record TransactionLimits
             .Add(
                 "--group-commit",
                 SettingGroup.Replication,
-                "For this long, pass the write lock among this node's transactions, and then commit them together; 0 to disable it.",
+                "For this long, pass the write lock among this node's transactions, and then commit them together; 0ms to disable it.",
                 SettingValues.Duration(TimeSpan.Zero, TimeSpan.FromMilliseconds(200)),
                 options => options.GroupCommit,
                 (options, value) => options with { GroupCommit = value }
