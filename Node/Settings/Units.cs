@@ -50,7 +50,8 @@ internal static class Units
             }
         }
 
-        return null;
+        // Zero is the same in every unit, and users write it without one to turn something off.
+        return text == "0" ? TimeSpan.Zero : null;
     }
 
     private static (string Option, string Text, TimeSpan Length) UnitOf(TimeSpan time) =>

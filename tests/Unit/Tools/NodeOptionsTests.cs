@@ -43,7 +43,7 @@ public sealed class NodeOptionsTests : IDisposable
         ["--log-tail-bytes 60000002"] = (s => s.Replication.Log.TailBytesMax, 60_000_002),
         ["--transaction-idle 4s"] = (s => s.Replication.Transactions.Idle, TimeSpan.FromSeconds(4)),
         ["--transaction-timeout 29s"] = (s => s.Replication.Transactions.Timeout, TimeSpan.FromSeconds(29)),
-        ["--group-commit 20ms"] = (s => s.Replication.Transactions.GroupCommit, TimeSpan.FromMilliseconds(20)),
+        ["--group-commit 0"] = (s => s.Replication.Transactions.GroupCommit, TimeSpan.Zero),
         ["--drain-timeout 4s"] = (s => s.Replication.Transactions.DrainTimeout, TimeSpan.FromSeconds(4)),
         ["--shutdown-delay 7s"] = (s => s.Http.ShutdownDelay, TimeSpan.FromSeconds(7)),
         ["--transaction-lifetime 9m"] = (s => s.Replication.Transactions.Lifetime, TimeSpan.FromMinutes(9)),
