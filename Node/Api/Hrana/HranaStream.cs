@@ -66,7 +66,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     // Whether a statement of that transaction has failed or was skipped. If it then commits nothing, another attempt still could.
     private bool _mayDiffer;
 
-    // Whether the transaction was lost because its commit in the current request has violated a deferred foreign key.
+    // Whether the transaction is still lost after a COMMIT or RELEASE of the current request.
     private bool _isLostAtCommit;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
@@ -251,7 +251,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
-        var key = KeyOf(shape, request);
+        var (key, isEnd) = (KeyOf(shape, request), EndsTransaction(shape));
         if (_commitKey is not null && shape.Control is { Verb: TransactionVerb.Savepoint, Name: var name } && _session.IsOutermost(name!))
         {
             throw RepeatableBatch.RefuseRepeatedSavepoint();
@@ -269,8 +269,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         if (request.Key is not null && MovesBoundary(failure, shape, transaction))
         {
             Lose(failure, isReported: true);
-            _isLostAtCommit = transaction is not null && shape.Control is not null;
         }
+
+        _isLostAtCommit |= isEnd;
 
         if (failure.Code == FailureCode.Unauthorized)
         {
@@ -340,7 +341,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             {
                 // Another attempt may get past this statement, so a tombstone must stop it at its next write or commit. A commit checks its
                 // key only if it has writes, so the statements after a transaction that reads or rolls back need tombstones too.
-                var (isOpen, isStopped) = (IsOpenInAllAttempts, WriteSyntax.IsWrite(statement.Statement.Sql));
+                var (isOpen, isStopped) = (IsOpenInAllAttempts, IsWrite(statement.Statement.Sql));
                 for (i++; hasNext && request.Key is not null; (i, hasNext) = (i + 1, statements.MoveNext()))
                 {
                     var shape = new StatementShape(statements.Current.Text);
@@ -351,7 +352,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
                     isStopped =
                         shape.Control?.Verb is not (TransactionVerb.Rollback or TransactionVerb.RollbackTo)
-                        && (isStopped || WriteSyntax.IsWrite(statements.Current.Text));
+                        && (isStopped || IsWrite(statements.Current.Text));
                 }
 
                 return failure;
@@ -359,6 +360,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         return null;
+
+        static bool IsWrite(string sql) => WriteSyntax.IsWrite(sql) && !new StatementShape(sql).IsOfSession;
     }
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
@@ -411,8 +414,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             _ when request.Key is null => null,
             (false, null) => statement is { IsOfSession: false, IsRead: false } ? request.StatementKey : null,
-            (false, { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.ReadOnly }) when isSkipped =>
-                request.StatementKey,
+            (false, { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.ReadOnly })
+                when isSkipped || _session.IsLost => request.StatementKey,
             (true, { Verb: not TransactionVerb.Rollback }) when EndsTransaction(statement) => _commitKey,
             _ => null,
         };
@@ -425,9 +428,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         (_mayDiffer, isOpen) = (true, isOpen && !EndsTransaction(statement));
     }
 
+    /// <summary>
+    /// Whether a statement may end the transaction. A lost one may have forgotten its savepoints, so any RELEASE may end it.
+    /// </summary>
     private bool EndsTransaction(StatementShape statement) =>
         statement.Control is { Verb: TransactionVerb.Commit or TransactionVerb.Rollback }
-        || (statement.Control is { Verb: TransactionVerb.Release } release && _session.IsOutermost(release.Name!));
+        || (statement.Control is { Verb: TransactionVerb.Release } release && (_session.IsLost || _session.IsOutermost(release.Name!)));
 
     private void NoteUnused(string? key, Failure? failure, HranaRequest request)
     {

@@ -210,6 +210,10 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [InlineData("script_with_rollback_to", "script BEGIN;TEST;SAVEPOINT a;WRITE;ROLLBACK TO a;COMMIT;WRITE", 0, 1)]
     [InlineData("after_deferred_violation", "BEGIN;INSERT INTO child SELECT text FROM input;COMMIT;WRITE", 0, 1)]
     [InlineData("item_after_deferred_violation", "SAVEPOINT a;INSERT INTO child SELECT text FROM input;RELEASE a|WRITE", 0, 1)]
+    [InlineData("savepoint_after_violation", "BEGIN;INSERT INTO child SELECT text FROM input;COMMIT;SAVEPOINT b;WRITE;RELEASE b", 0, 1)]
+    [InlineData("lost_savepoint", "SAVEPOINT a;INSERT OR ROLLBACK INTO valid SELECT text FROM input;WRITE;RELEASE a;WRITE", 0, 2)]
+    [InlineData("lost_script", "script SAVEPOINT a;INSERT OR ROLLBACK INTO valid SELECT text FROM input;WRITE;RELEASE a", 0, 1)]
+    [InlineData("script_with_setting", "script TEST;PRAGMA foreign_keys = OFF;WRITE", 0, 1)]
     public async Task Attempt_that_gets_further_or_less_far_than_the_first_changes_nothing(
         string database,
         string request,
