@@ -77,7 +77,7 @@ run_long() { # suite...
   done
 }
 
-has dotnet || { echo "The tests require the .NET SDK 10; see https://dotnet.microsoft.com/download" >&2; exit 1; }
+has dotnet || { echo "The tests require the .NET SDK 10 or newer; see https://dotnet.microsoft.com/download" >&2; exit 1; }
 if [[ ${1:-} == --install ]]; then
   export INSTALL_PACKAGES=yes
   shift
