@@ -91,6 +91,7 @@ internal static class WebServer
     private static void UseMiddleware(WebApplication app)
     {
         app.Use(AnswerHeaders.ProtectAsync);
+        app.Use(FinalNewline.InvokeAsync);
 
         // Must come before the error handlers, so that it sees their responses.
         app.Use(ConnectionLimit.CloseAnonymousAsync);

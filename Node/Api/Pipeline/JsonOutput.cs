@@ -129,10 +129,7 @@ internal sealed class JsonOutput : IDisposable
     /// <summary>Ends a line, after which another JSON value can begin.</summary>
     public ValueTask EndLineAsync()
     {
-        Json.Flush();
-        _lineBytes += Json.BytesCommitted + 1;
-        Json.Reset();
-        _buffer.Write("\n"u8);
+        EndLine();
         return SendIfFullAsync();
     }
 
@@ -175,6 +172,12 @@ internal sealed class JsonOutput : IDisposable
     {
         if (!_context!.Response.HasStarted)
         {
+            // FinalNewline cannot extend a response whose length is set.
+            if (WrittenBytes > _lineBytes)
+            {
+                EndLine();
+            }
+
             // Otherwise the response needs a second packet, which marks its end.
             _context.Response.ContentLength = WrittenBytes;
         }
@@ -183,6 +186,14 @@ internal sealed class JsonOutput : IDisposable
     }
 
     public void Dispose() => Json.Dispose();
+
+    private void EndLine()
+    {
+        Json.Flush();
+        _lineBytes += Json.BytesCommitted + 1;
+        Json.Reset();
+        _buffer.Write("\n"u8);
+    }
 
     private async ValueTask WriteLongAsync(SqlValue value, ValueFormat format)
     {

@@ -80,7 +80,7 @@ internal static class PlainHttpDetector
                 + "curl, or --ca or DISTDB_CA with the distdb tools. Nothing was done.",
             Extensions = { ["code"] = code },
         };
-        var body = JsonSerializer.Serialize(problem, ApiJsonContext.Default.ProblemDetails);
+        var body = JsonSerializer.Serialize(problem, ApiJsonContext.Default.ProblemDetails) + "\n";
         return Encoding.UTF8.GetBytes(
             $"HTTP/1.1 {status} Bad Request\r\nConnection: close, Upgrade\r\nUpgrade: "
                 + $"{TlsFailure.UpgradeHeader}\r\nContent-Type: application/problem+json\r\nContent-Length: "

@@ -121,6 +121,7 @@ internal sealed class NodeProxy(ClusterTopology topology, TlsStore tls) : IDispo
                 }
             }
 
+            FinalNewline.Skip(context);
             await response.Content.CopyToAsync(context.Response.Body, context.RequestAborted);
         }
 

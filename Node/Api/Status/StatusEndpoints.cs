@@ -29,7 +29,7 @@ internal static class StatusEndpoints
 
     // Not as a file, which would break the connection instead of returning 401 if the token has just ended.
     private static Utf8ContentHttpResult Status(HttpContext context, StatusBuilder status) =>
-        TypedResults.Text(status.WriteNode(ClientAccess.Of(context)), "application/json; charset=utf-8");
+        TypedResults.Text((byte[])[.. status.WriteNode(ClientAccess.Of(context)), (byte)'\n'], "application/json; charset=utf-8");
 
     private static JsonHttpResult<ClusterStatus> Cluster(HttpContext context, StatusBuilder status) =>
         TypedResults.Json(status.Cluster().For(ClientAccess.Of(context)), ApiJsonContext.Default.ClusterStatus);

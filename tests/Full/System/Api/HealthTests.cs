@@ -13,8 +13,8 @@ public sealed class HealthTests(GuardedCluster guarded) : IClassFixture<GuardedC
     public async Task Health_details_require_read_access()
     {
         var node = guarded.Cluster[1];
-        (await node.GetAsync("/health/live")).Text.Should().Be("""{"status":"live","detail":null}""");
-        (await node.GetAsync("/health/ready")).Text.Should().Be("""{"status":"ready","detail":null}""");
+        (await node.GetAsync("/health/live")).Text.Should().Be("""{"status":"live","detail":null}""" + "\n");
+        (await node.GetAsync("/health/ready")).Text.Should().Be("""{"status":"ready","detail":null}""" + "\n");
         (await node.GetAsync("/health/ready?verbose"))
             .Text.Should()
             .Be("""{"status":"ready","detail":null}""", "clients without a token get no details");
@@ -30,13 +30,15 @@ public sealed class HealthTests(GuardedCluster guarded) : IClassFixture<GuardedC
     public async Task Log_level_can_be_changed_at_runtime()
     {
         var node = guarded.Cluster[1];
-        (await SendAsync(node, HttpMethod.Get, "/log-level", null)).Text.Should().Be("""{"level":"information","node":1}""");
+        (await SendAsync(node, HttpMethod.Get, "/log-level", null)).Text.Should().Be("""{"level":"information","node":1}""" + "\n");
         await node.GetAsync("/nowhere/before");
         (await SendAsync(node, HttpMethod.Put, "/log-level", """{"level":"loud"}"""))
             .Detail.Should()
             .Contain("debug")
             .And.Contain("Nothing was changed");
-        (await SendAsync(node, HttpMethod.Put, "/log-level", """{"level":"Debug"}""")).Text.Should().Be("""{"level":"debug","node":1}""");
+        (await SendAsync(node, HttpMethod.Put, "/log-level", """{"level":"Debug"}"""))
+            .Text.Should()
+            .Be("""{"level":"debug","node":1}""" + "\n");
         await node.GetAsync("/nowhere/meanwhile%0Aforged");
         await guarded.Cluster.WaitUntilAsync("the request is logged", () =>
             Task.FromResult(node.Log.Contains("GET /nowhere/meanwhile%0Aforged returned 404", StringComparison.Ordinal))

@@ -42,6 +42,35 @@ public sealed class HttpTests(ApiCluster api)
         answer.ContentType.Should().Be("application/json");
     }
 
+    [Theory]
+    [InlineData("/query", """{"command":"query","query":"SELECT 1"}""")]
+    [InlineData("/query?pretty", """{"command":"query","query":"SELECT 1"}""")]
+    [InlineData("/query", """{"command":"query","query":"SELECT hex(zeroblob(200000))"}""")]
+    [InlineData("/query", """{"command":"exec","transaction":[{"query":"SELECT 1"}]}""")]
+    [InlineData("/query", "no JSON")]
+    [InlineData("/v2/pipeline", """{"requests":[{"type":"execute","stmt":{"sql":"SELECT 1"}}]}""")]
+    [InlineData("/v2/pipeline", """{"requests":[{"type":"execute","stmt":{"sql":"SELECT hex(zeroblob(200000))"}}]}""")]
+    [InlineData("/v3/cursor", """{"batch":{"steps":[{"stmt":{"sql":"SELECT 1"}}]}}""")]
+    [InlineData("/status", null)]
+    [InlineData("/cluster", null)]
+    [InlineData("/health/ready", null)]
+    [InlineData("/openapi/v1.json", null)]
+    [InlineData("/nowhere", null)]
+    public async Task Json_responses_end_with_one_newline(string path, string? body) =>
+        (await (body is null ? Cluster[1].GetAsync(path) : Cluster[1].PostAsync(path, body))).Text.Should().EndWith("}\n");
+
+    [Fact]
+    public async Task A_forwarded_response_ends_with_one_newline()
+    {
+        var begun = await Cluster[1].PostAsync("/transactions", """{"mode":"read_only"}""");
+
+        var ended = await Cluster[2].PostAsync($"/transactions/{begun.Json.GetProperty("id")}", """{"rollback":true}""");
+
+        ended.IsOk.Should().BeTrue(ended.Text);
+        begun.Text.Should().EndWith("}\n");
+        ended.Text.Should().EndWith("}\n");
+    }
+
     [Fact]
     public async Task Nodes_report_health_status_and_cluster_members()
     {
@@ -53,7 +82,7 @@ public sealed class HttpTests(ApiCluster api)
             JsonSerializer
                 .Serialize(JsonSerializer.Deserialize(answer.Text, ApiJsonContext.Default.NodeStatus), ApiJsonContext.Default.NodeStatus)
                 .Should()
-                .Be(answer.Text, "a node writes its own status by a context of its own, and everybody reads it by this one");
+                .Be(answer.Text.TrimEnd(), "a node writes its own status by a context of its own, and everybody reads it by this one");
             var status = answer.Json;
             status.GetProperty("id").GetInt32().Should().Be(node.Id);
             status.GetProperty("role").GetString().Should().Be(node == Cluster.Master ? "master" : "node");
