@@ -4,26 +4,41 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace DistDb.Tools.Launcher;
 
-/// <summary>A new CA that issues the certificates of nodes. All texts are in PEM format.</summary>
+/// <summary>A CA that issues the certificates of nodes. All texts are in PEM format.</summary>
 internal sealed class CertificateAuthority : IDisposable
 {
-    private readonly ECDsa _key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-    private readonly CertificateRequest _request;
+    private readonly ECDsa _key;
+    private readonly X500DistinguishedName _name;
     private readonly X509SubjectKeyIdentifierExtension _id;
     private readonly DateTimeOffset _now;
 
+    /// <summary>Creates a new CA.</summary>
     /// <param name="name">The CA's common name.</param>
     /// <param name="now">The start of all lifetimes.</param>
     /// <param name="lifetime">How long the CA is valid.</param>
     public CertificateAuthority(string name, DateTimeOffset now, TimeSpan lifetime)
     {
-        _now = now;
-        _request = new($"CN={name}", _key, HashAlgorithmName.SHA256);
-        _id = new(_request.PublicKey, critical: false);
-        _request.CertificateExtensions.Add(_id);
-        _request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
-        _request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
-        Certificate = Sign(_request, lifetime);
+        (_now, _name, _key) = (now, new($"CN={name}"), ECDsa.Create(ECCurve.NamedCurves.nistP256));
+        var request = new CertificateRequest(_name, _key, HashAlgorithmName.SHA256);
+        _id = new(request.PublicKey, critical: false);
+        request.CertificateExtensions.Add(_id);
+        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
+        Certificate = Sign(request, lifetime);
+    }
+
+    /// <summary>Loads a CA that this class has created earlier.</summary>
+    /// <param name="certificate">Its <see cref="Certificate"/>.</param>
+    /// <param name="key">Its <see cref="Key"/>.</param>
+    /// <param name="now">The start of the lifetimes of the certificates that it issues.</param>
+    /// <exception cref="CryptographicException">A text is invalid, or the key is of another kind.</exception>
+    /// <exception cref="ArgumentException">The key does not belong to the certificate.</exception>
+    public CertificateAuthority(string certificate, string key, DateTimeOffset now)
+    {
+        using var loaded = X509Certificate2.CreateFromPem(certificate, key);
+        (_now, _name, Certificate) = (now, loaded.SubjectName, certificate);
+        _key = loaded.GetECDsaPrivateKey() ?? throw new CryptographicException("The CA's key is not an ECDSA key.");
+        _id = loaded.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() ?? new(loaded.PublicKey, critical: false);
     }
 
     /// <summary>The certificate that nodes and clients must trust.</summary>
@@ -65,7 +80,7 @@ internal sealed class CertificateAuthority : IDisposable
     {
         // It is valid from some minutes ago, in case a clock is behind.
         using var certificate = request.Create(
-            _request.SubjectName,
+            _name,
             X509SignatureGenerator.CreateForECDsa(_key),
             _now.AddMinutes(-5),
             _now + lifetime,

@@ -1,10 +1,11 @@
 using System.CommandLine;
+using System.Security.Cryptography;
 using DistDb.Node;
 using DistDb.Node.ObjectStorage;
 
 namespace DistDb.Tools.Launcher;
 
-/// <summary><c>distdb init</c>: writes the certificates, secrets and settings of a new cluster on several machines.</summary>
+/// <summary><c>distdb init</c>: writes the certificates, secrets and settings of a cluster on several machines.</summary>
 internal static class InitTool
 {
     private const int DefaultPort = 8080;
@@ -20,7 +21,7 @@ internal static class InitTool
         };
         var to = new Option<string>("--to")
         {
-            Description = "The folder to create",
+            Description = "The folder to create. With --add, the existing folder, which may also be the current one",
             HelpName = "folder",
             DefaultValueFactory = _ => "cluster",
         };
@@ -30,6 +31,7 @@ internal static class InitTool
             HelpName = "location",
             DefaultValueFactory = _ => ProductionFiles.BackupFolder,
         };
+        var add = new Option<bool>("--add") { Description = "Write the files for one more machine, which joins the running cluster" };
         var command = new Command(
             "init",
             """
@@ -37,20 +39,36 @@ internal static class InitTool
 
             It contacts no machine, and prints the next steps.
 
-            Example:
+            Examples:
               distdb init db0.example.org db1.example.org db2.example.org
+              distdb init --add db3.example.org
             """
         )
         {
             hosts,
             to,
             backupTo,
+            add,
         };
         command.SetTool(
             async (parsed, _) =>
             {
-                var files = new ProductionFiles(ReadNodes(parsed.GetValue(hosts)!), ReadBackupTarget(parsed.GetValue(backupTo)!));
+                var nodes = Check([.. parsed.GetValue(hosts)!.Select(ReadNode)]);
                 var folder = Path.TrimEndingDirectorySeparator(parsed.GetValue(to)!);
+                if (parsed.GetValue(add))
+                {
+                    if (nodes.Count > 1 || parsed.GetResult(backupTo) is { Implicit: false })
+                    {
+                        throw WrongUsage("--add takes one host, and no --backup-to: the new node gets the settings of node 0");
+                    }
+
+                    // The other tools run inside the folder, because they read its settings there.
+                    var isInside = parsed.GetResult(to) is not { Implicit: false } && File.Exists("ca.key");
+                    await parsed.InvocationConfiguration.Output.WriteLineAsync(Add(nodes[0], isInside ? "." : folder));
+                    return ExitCode.Success;
+                }
+
+                var files = new ProductionFiles(nodes, ReadBackupTarget(parsed.GetValue(backupTo)!));
                 Write(files, folder);
                 await parsed.InvocationConfiguration.Output.WriteLineAsync(DescribeNextSteps(files, folder));
                 return ExitCode.Success;
@@ -59,12 +77,55 @@ internal static class InitTool
         return command;
     }
 
-    /// <exception cref="ToolException">A host is invalid or repeated.</exception>
-    private static List<Uri> ReadNodes(string[] hosts)
+    /// <summary>Writes the files of another node, and returns the next steps.</summary>
+    /// <exception cref="ToolException">The cluster cannot have this node, or the folder cannot be used.</exception>
+    private static string Add(Uri node, string folder)
     {
-        var nodes = hosts.Select(ReadNode).ToList();
+        var keyPath = Path.Combine(folder, "ca.key");
+        if (!File.Exists(keyPath))
+        {
+            throw WrongUsage($"{keyPath} does not exist. Use --to with the folder that \"distdb init\" created for this cluster");
+        }
+
+        int id;
+        try
+        {
+            var existing = ProductionFiles.ReadNodes(folder);
+            id = existing.Keys.Max() + 1;
+            _ = Check([.. existing.Values, node]);
+            var certificate = File.ReadAllText(Path.Combine(folder, "ca.pem"));
+            using var authority = new CertificateAuthority(certificate, File.ReadAllText(keyPath), DateTimeOffset.UtcNow);
+            ProductionFiles.AddNode(folder, authority, id, node, existing.Values);
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException)
+        {
+            throw WrongUsage($"The first certificate in ca.pem and {keyPath} must be a CA from \"distdb init\": {e.Message.TrimEnd('.')}");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            throw new ToolException(
+                $"{e.Message} Correct that, delete the new node's folder if it exists, and try again.",
+                ExitCode.Failure
+            );
+        }
+
+        return $"""
+            Wrote the files for node {id} to {Path.GetFullPath(Path.Combine(folder, ProductionFiles.FolderOf(id)))}.
+
+            1. Install the package on the new machine, and copy its files there:
+                 {DescribeCopy(folder, id, node)}
+            2. Start the node on that machine. It joins the cluster, copies the data, and then becomes a voter:
+                 systemctl enable --now distdb
+            3. Check that the cluster lists it:
+                 distdb members
+            """;
+    }
+
+    /// <exception cref="ToolException">The nodes cannot form a cluster, for example because a host is repeated.</exception>
+    private static List<Uri> Check(List<Uri> nodes)
+    {
         return nodes.CountBy(node => node).FirstOrDefault(same => same.Value > 1).Key is { } repeated
-                ? throw WrongUsage($"{repeated.Authority} is given twice; each node needs its own host or port")
+                ? throw WrongUsage($"{repeated.Authority} would be the address of two nodes; each node needs its own host or port")
             : nodes.DistinctBy(node => node.IsLoopback).Count() > 1
                 ? throw WrongUsage("Other machines cannot reach a node at a loopback address; give its name in the network")
             : nodes.Find(node => node.Port < UnprivilegedPortMin) is { } low
@@ -103,7 +164,7 @@ internal static class InitTool
         // An earlier backup key may be the only one for existing backups.
         if (Path.Exists(folder))
         {
-            throw WrongUsage($"{folder} already exists, and may have the keys of a cluster. Choose another folder with --to");
+            throw WrongUsage($"{folder} already exists, and may have the keys of a cluster. Choose another folder with --to, or use --add");
         }
 
         try
@@ -121,11 +182,7 @@ internal static class InitTool
 
     private static string DescribeNextSteps(ProductionFiles files, string folder)
     {
-        var copies = files.Nodes.Select(
-            (node, id) =>
-                $"rsync -rpog --chown=root:distdb --chmod=D750,F640 {folder}/{ProductionFiles.FolderOf(id)}/ "
-                + $"root@{node.Host}:{ProductionFiles.SettingsFolder}/"
-        );
+        var copies = files.Nodes.Select((node, id) => DescribeCopy(folder, id, node));
         var access =
             ObjectLocation.IsLocation(files.BackupTarget)
                 ? $"\n   First add the store's AWS_* variables to distdb.env and .env in each {folder}/node-* folder."
@@ -146,6 +203,10 @@ internal static class InitTool
                Its ca.key renews the certificates, which expire in {ProductionFiles.CertificateLifetime.Days} days.{warning}
             """;
     }
+
+    private static string DescribeCopy(string folder, int id, Uri node) =>
+        $"rsync -rpog --chown=root:distdb --chmod=D750,F640 {(folder == "." ? "" : $"{folder}/")}{ProductionFiles.FolderOf(id)}/ "
+        + $"root@{node.Host}:{ProductionFiles.SettingsFolder}/";
 
     private static ToolException WrongUsage(string problem) => new($"{problem}. Nothing was written.", ExitCode.WrongUsage);
 }

@@ -1,10 +1,11 @@
 using System.Security.Cryptography;
+using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Platform;
 
 namespace DistDb.Tools.Launcher;
 
-/// <summary>The files that <c>distdb init</c> writes for a new cluster (docs/production.md). Only their owner can read them.</summary>
+/// <summary>The files that <c>distdb init</c> writes for a cluster (docs/production.md). Only their owner can read them.</summary>
 /// <param name="Nodes">The https addresses of the nodes, in the order of their ids.</param>
 /// <param name="BackupTarget">The folder or bucket for backups, without a final slash. The log is archived in its folder "log".</param>
 internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTarget)
@@ -51,6 +52,79 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
         }
     }
 
+    /// <summary>Reads the addresses of the nodes that have a folder, by their ids.</summary>
+    /// <param name="folder">A folder that <see cref="WriteTo"/> has written.</param>
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    /// <exception cref="UnauthorizedAccessException">A file cannot be read.</exception>
+    /// <exception cref="InvalidDataException">The settings of a node lack its address.</exception>
+    public static SortedDictionary<int, Uri> ReadNodes(string folder)
+    {
+        var nodes = new SortedDictionary<int, Uri>();
+        var ids = Enumerable.Range(0, NodeLocation.NodeCountMax + 1);
+        foreach (var id in ids.Where(id => id == 0 || Directory.Exists(Path.Combine(folder, FolderOf(id)))))
+        {
+            var path = Path.Combine(folder, FolderOf(id), "distdb.env");
+            var settings = File.ReadAllLines(path);
+            var address = ValueOf("DISTDB_ADVERTISE", settings) ?? ValueOf($"{id}", ValueOf("DISTDB_PEERS", settings)?.Split(',') ?? []);
+            nodes[id] = Uri.TryCreate(address, UriKind.Absolute, out var url)
+                ? url
+                : throw new InvalidDataException($"{path} has no address of node {id} in DISTDB_PEERS or DISTDB_ADVERTISE.");
+        }
+
+        return nodes;
+    }
+
+    /// <summary>
+    /// Writes the folder of a node that joins the running cluster. Its settings are based on those of node 0, so that it gets what the
+    /// operator has added there, such as the credentials of an object store.
+    /// </summary>
+    /// <param name="folder">A folder that <see cref="WriteTo"/> has written.</param>
+    /// <param name="authority">The CA of that folder.</param>
+    /// <param name="id">The id of the new node.</param>
+    /// <param name="node">Its https address.</param>
+    /// <param name="others">The addresses of the nodes that it may join.</param>
+    /// <inheritdoc cref="ReadNodes" path="/exception"/>
+    public static void AddNode(string folder, CertificateAuthority authority, int id, Uri node, IReadOnlyCollection<Uri> others)
+    {
+        string Read(params string[] path) => File.ReadAllText(Path.Combine([folder, .. path])).TrimEnd();
+        var template = Read(FolderOf(0), "distdb.env").ReplaceLineEndings("\n").Split('\n');
+        if (ValueOf("DISTDB_START", template)?.Split(' ') is not ["master", var initialCount])
+        {
+            throw new InvalidDataException($"DISTDB_START in {FolderOf(0)}/distdb.env does not have the form \"master <n>\".");
+        }
+
+        string[] own =
+        [
+            $"DISTDB_START=\"node {id} {initialCount}\"",
+            $"DISTDB_HOST={WildcardFor([node, .. others])}",
+            $"DISTDB_PORT={node.Port}",
+            $"DISTDB_ADVERTISE={AddressOf(node)}",
+            $"DISTDB_JOIN={string.Join(',', others.Select(AddressOf))}",
+        ];
+        var inherited = template.Where(line => !line.StartsWith('#') && ValueOf(line.Split('=')[0], own) is null);
+        var (certificate, key) = authority.Issue(node.IdnHost, CertificateLifetime);
+        Write(
+            Path.Combine(folder, FolderOf(id)),
+            [
+                .. ((string[])["ca.pem", "cluster.secret", "backup.key", "admin.token"]).Select(name => (name, Read(name))),
+                (".env", Read(FolderOf(0), ".env")),
+                ("node.pem", certificate),
+                ("node.key", key),
+                ("distdb.env", string.Join('\n', [HeaderOf(node), .. own, .. inherited])),
+            ]
+        );
+    }
+
+    /// <summary>The value of the last <c>name=value</c> with this name, without quotes; null if there is none.</summary>
+    private static string? ValueOf(string name, string[] pairs) =>
+        pairs.LastOrDefault(pair => pair.StartsWith($"{name}=", StringComparison.Ordinal))?[(name.Length + 1)..].Trim('"');
+
+    private static string HeaderOf(Uri node) =>
+        $"# Settings of the DistDb node on {node.Host}. \"distdb master --help\" lists all variables.";
+
+    private static string WildcardFor(IEnumerable<Uri> nodes) =>
+        nodes.Any(node => node.HostNameType == UriHostNameType.IPv6) ? "::" : "0.0.0.0";
+
     private static void Write(string folder, IEnumerable<(string Name, string Text)> files)
     {
         PrivateFiles.CreateFolder(folder);
@@ -74,12 +148,12 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
 
     private string NodeSettings(int id) =>
         $"""
-            # Settings of the DistDb node on {Nodes[id].Host}. "distdb master --help" lists all variables.
+            {HeaderOf(Nodes[id])}
             DISTDB_START="{(id == 0 ? "master" : $"node {id}")} {Nodes.Count - 1}"
             DISTDB_DATA=/var/lib/distdb
             DISTDB_LOG_FORMAT=systemd
 
-            DISTDB_HOST={(Nodes.Any(node => node.HostNameType == UriHostNameType.IPv6) ? "::" : "0.0.0.0")}
+            DISTDB_HOST={WildcardFor(Nodes)}
             DISTDB_PORT={Nodes[id].Port}
             DISTDB_PEERS={string.Join(',', Nodes.Select((node, i) => $"{i}={AddressOf(node)}"))}
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows docs/production.md on three containers with real systemd, in a private network. Only systemd applies the restrictions of the
+# Follows docs/production.md on four containers with real systemd, in a private network. Only systemd applies the restrictions of the
 # service, so no other test shows whether a node can run with them. Requires root.
 # Usage: tests/run.sh systemd [PACKAGE]     default: a Debian package of the current sources
 set -euo pipefail
@@ -13,7 +13,7 @@ fail() {
 
 if [[ ${1:-} != --inside ]]; then
   ((EUID == 0)) || fail "requires root. Run it in a virtual machine."
-  need debootstrap=debootstrap systemd-nspawn=systemd-container rsync=rsync ip=iproute2
+  need debootstrap=debootstrap systemd-nspawn=systemd-container rsync=rsync curl=curl ip=iproute2
   work=$(mktemp -d)
   trap 'rm -rf "$work"; find /sys/fs/cgroup -depth -type d -path "*/distdb-${work##*.}-*" -delete' EXIT
   if (($# > 0)); then cp "$1" "$work"; else packaging/build.sh --output "$work" "linux-$(uname -m | sed 's/x86_/x/; s/aarch/arm/')"; fi
@@ -24,7 +24,7 @@ if [[ ${1:-} != --inside ]]; then
   exit
 fi
 
-page=$PWD/docs/production.md work=$2 hosts=(10.77.0.1 10.77.0.2 10.77.0.3)
+page=$PWD/docs/production.md work=$2 hosts=(10.77.0.1 10.77.0.2 10.77.0.3 10.77.0.4)
 cd "$work"
 dpkg-deb --extract distdb_*.deb own
 PATH=$work/own/usr/bin:$PATH
@@ -32,7 +32,7 @@ PATH=$work/own/usr/bin:$PATH
 # Prints a block of commands of the page, with the containers' addresses.
 step() { # number
   awk -v n="$1" '/^```sh/ { i++; next } /^```/ { if (i == n) exit } i == n' "$page" |
-    sed "s/db0.example.org/${hosts[0]}/; s/db1.example.org/${hosts[1]}/; s/db2.example.org/${hosts[2]}/"
+    sed "s/db0.example.org/${hosts[0]}/; s/db1.example.org/${hosts[1]}/; s/db2.example.org/${hosts[2]}/; s/db3.example.org/${hosts[3]}/"
 }
 
 wait_until() { # what command...
@@ -55,7 +55,7 @@ mount --make-rprivate /
 mount -t tmpfs tmpfs /run
 ip link add bridge0 up type bridge
 ip address add 10.77.0.254/24 dev bridge0
-for id in 0 1 2; do
+for id in 0 1 2 3; do
   mkdir -p "$id"/{changes,work,root}
   mount -t overlay overlay -o "lowerdir=system,upperdir=$id/changes,workdir=$id/work" "$id/root"
   : >"$id/root/etc/machine-id"
@@ -78,15 +78,34 @@ for host in "${hosts[@]}"; do
   ./on "$host" "ip address add $host/24 dev host0; ip link set host0 up; cd /; $(step 2)"
 done
 step 3 | RSYNC_RSH=$work/on bash -e
-for host in "${hosts[@]}"; do
-  ./on "$host" "$(step 4)" || fail "the service does not start: $(./on "$host" journalctl -u distdb -n 30)"
+start() { # host
+  ./on "$1" "$(step 4)" || fail "the service does not start: $(./on "$1" journalctl -u distdb -n 30)"
+}
+for host in "${hosts[@]:0:3}"; do
+  start "$host"
 done
 wait_until "the restore has failed" ./on "${hosts[1]}" "cd /etc/distdb; $(step 5)"
 cat out
 
-is_healthy() { (cd cluster && distdb doctor) | tee /dev/stderr | awk '!/^ok/ { bad = 1 } END { exit bad }'; }
+is_healthy() { step 6 | bash -e | tee /dev/stderr | awk '!/^ok/ { bad = 1 } END { exit bad }'; }
 wait_until "doctor is not content" is_healthy
-(cd cluster && step 6 | bash -e)
+
+# ProductionTests runs the page's C# program. Here the shell saves its order, with the same token.
+echo "- an application connects with its token and the CA"
+in_cluster() { (cd cluster && step "$1" | RSYNC_RSH=$work/on bash -e); }
+in_cluster 7
+(cd cluster && distdb shell shop --token-file shop.token -c "CREATE TABLE orders AS SELECT 'coffee' AS item")
+in_cluster 8 | grep coffee || fail "curl does not return the order"
+in_cluster 9
+
+echo "- a fourth machine joins, and returns after a restart"
+in_cluster 10
+in_cluster 11
+start "${hosts[3]}"
+is_voter() { in_cluster 12 | tee /dev/stderr | grep "${hosts[3]}.* voter "; }
+wait_until "the fourth node does not vote" is_voter
+./on "${hosts[3]}" systemctl restart distdb
+wait_until "doctor is not content" is_healthy
 
 echo "- systemd restarts a node after a crash, and after an upgrade"
 ./on "${hosts[2]}" systemctl kill --signal=KILL distdb

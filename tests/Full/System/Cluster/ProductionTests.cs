@@ -1,32 +1,39 @@
 using System.Text.RegularExpressions;
+using DistDb.Data;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 
 namespace DistDb.Tests.System.Cluster;
 
-/// <summary>Runs docs/production.md. The three machines are folders, and the test starts the nodes as systemd would.</summary>
+/// <summary>Runs docs/production.md. The machines are folders, and the test starts the nodes as systemd would.</summary>
 public sealed partial class ProductionTests : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-production-");
     private readonly List<DistDbProcess> _nodes = [];
+    private readonly int _port = FreePorts.Find(4);
+
+    /// <summary>Receives the output of the page's program.</summary>
+    private StringWriter Console { get; } = new();
+
+    private string Own => Path.Combine(_folder.FullName, "cluster");
 
     public void Dispose()
     {
+        Console.Dispose();
         _nodes.ForEach(node => node.Dispose());
         _folder.Delete(recursive: true);
     }
 
     [Fact]
-    public async Task Five_commands_lead_to_a_tested_restore()
+    public async Task The_page_leads_to_a_tested_restore_a_connected_application_and_a_fourth_node()
     {
         var blocks = Markdown.CodeBlocks("sh", Repository.Read("docs/production.md")).Select(block => block.Trim()).ToList();
-        blocks.Select(block => block.Split(' ')[0]).Should().Equal("distdb", "dpkg", "rsync", "systemctl", "distdb", "distdb");
-        var port = FreePorts.Find(3);
-        var init = Hosts().Replace(blocks[0], host => $"127.0.0.1:{port + (host.Value[2] - '0')}");
+        string.Join(' ', blocks.Select(block => block.Split(' ')[0]))
+            .Should()
+            .Be("distdb dpkg rsync systemctl distdb cd distdb curl distdb distdb rsync distdb", "tests/Ecosystem/systemd also counts them");
 
-        var (exitCode, steps) = await BashCommand.RunAsync(_folder.FullName, init);
+        var steps = await RunAsync(_folder.FullName, blocks[0]);
 
-        exitCode.Should().Be(0, steps);
         steps.Should().ContainAll(Hosts().Replace(string.Join('\n', blocks[2..5]), "127.0.0.1").Split('\n'));
         (await BashCommand.RunAsync(_folder.FullName, "find cluster -perm /077")).Should().Be((0, ""));
         (await BashCommand.RunAsync(_folder.FullName, "find cluster -name ca.key")).Should().Be((0, "cluster/ca.key\n"));
@@ -44,20 +51,64 @@ public sealed partial class ProductionTests : IDisposable
         var backup = await File.ReadAllBytesAsync(Directory.GetFiles(OnMachine(1, "/var/backups/distdb"), "*.list")[0]);
         backup.AsSpan().IndexOf("SQLite format 3"u8).Should().Be(-1, "it is encrypted");
 
-        var own = Path.Combine(_folder.FullName, "cluster");
-        await Wait.ForAsync(async () =>
-            (await BashCommand.RunAsync(own, "distdb doctor")).Output.Should().NotMatchRegex("PROBLEM|warning")
-        );
-        (exitCode, var output) = await BashCommand.RunAsync(own, "set -e\n" + blocks[5]);
-        exitCode.Should().Be(0, output);
-        (await BashCommand.RunAsync(own, "distdb backup --to safe.tar")).Output.Should().NotContain("not encrypted");
-        (await BashCommand.RunAsync(own, "DISTDB_BACKUP_KEY_FILE= distdb backup --to plain.tar --backup-key-file ''"))
-            .Output.Should()
+        await Wait.ForAsync(async () => (await RunAsync(_folder.FullName, blocks[5])).Should().NotMatchRegex("PROBLEM|warning"));
+        (await RunAsync(Own, "distdb backup --to safe.tar")).Should().NotContain("not encrypted");
+        (await RunAsync(Own, "DISTDB_BACKUP_KEY_FILE= distdb backup --to plain.tar --backup-key-file ''"))
+            .Should()
             .Contain("Warning: this backup is not encrypted");
+
+        await RunAsync(Own, blocks[6]);
+        await RunApplicationAsync();
+        Console.ToString().Trim().Should().Be("Saved order 1");
+        (await RunAsync(Own, blocks[7])).Should().Contain("""[["coffee"]]""");
+
+        var migration =
+            blocks[7][..blocks[7].IndexOf("-d '", StringComparison.Ordinal)]
+            + """-d '{"command":"exec","database":"shop","query":"CREATE TABLE IF NOT EXISTS items (name)"}'""";
+        (await RunAsync(Own, migration)).Should().Contain("not_master");
+        await RunAsync(Own, blocks[8]);
+        await Wait.ForAsync(async () => (await RunAsync(Own, migration)).Should().Contain("rows_affected"));
+
+        (await RunAsync(Own, blocks[9])).Should().Contain(Hosts().Replace(blocks[10], "127.0.0.1"));
+        (await BashCommand.RunAsync(Own, "find node-3 -perm /077 -o -name ca.key")).Should().Be((0, ""));
+        StartLikeTheService(3);
+        await Wait.ForAsync(async () => (await RunAsync(Own, blocks[11])).Should().MatchRegex($"{_port + 3}.* voter "));
+        (await RunAsync(Own, blocks[7].Replace("db1.", "db3.", StringComparison.Ordinal))).Should().Contain("""[["coffee"]]""");
+
+        // With a CA, an address without a scheme means https.
+        await Wait.ForAsync(() => RunAsync(SettingsOf(3), "distdb health --url db3.example.org:8080"));
+    }
+
+    [Fact]
+    public async Task Added_nodes_get_the_next_ids_and_the_settings_of_node_0()
+    {
+        await RunAsync(_folder.FullName, "distdb init a.example.org b.example.org; echo AWS_REGION=north >> cluster/node-0/distdb.env");
+
+        await RunAsync(_folder.FullName, "distdb init --add c.example.org; distdb init --add '[fd00::1]:9000'");
+
+        var settings = await File.ReadAllLinesAsync(Path.Combine(SettingsOf(3), "distdb.env"));
+        settings.Where(line => line is [not '#', ..]).Select(line => line.Split('=')[0]).Should().OnlyHaveUniqueItems();
+        settings
+            .Should()
+            .Contain([
+                "DISTDB_START=\"node 3 1\"",
+                "DISTDB_HOST=::",
+                "DISTDB_PORT=9000",
+                "DISTDB_ADVERTISE=https://[fd00::1]:9000",
+                "DISTDB_JOIN=https://a.example.org:8080,https://b.example.org:8080,https://c.example.org:8080",
+                "AWS_REGION=north",
+            ]);
+        (await BashCommand.RunAsync(Own, "distdb init --add c.example.org")).Output.Should().Contain("two nodes");
+        (await BashCommand.RunAsync(Own, "cp node-0/node.key ca.key; distdb init --add d.example.org"))
+            .Output.Should()
+            .Contain("must be a CA");
+        Directory.Exists(SettingsOf(4)).Should().BeFalse();
     }
 
     [Theory]
-    [InlineData("a.example.org a.example.org:8080", "given twice")]
+    [InlineData("a.example.org a.example.org:8080", "two nodes")]
+    [InlineData("--add a.example.org", "ca.key does not exist")]
+    [InlineData("--add a.example.org b.example.org", "one host")]
     [InlineData("https://a.example.org", "not a valid host")]
     [InlineData("a.example.org:0", "not a valid host")]
     [InlineData("1234", "not a valid host")]
@@ -90,7 +141,42 @@ public sealed partial class ProductionTests : IDisposable
             .Contain(["DISTDB_PEERS=0=https://a.example.org:8080,1=https://[fd00::1]:9000", "DISTDB_ARCHIVE=s3://bucket/db/log"]);
     }
 
-    private string SettingsOf(int id) => Path.Combine(_folder.FullName, "cluster", $"node-{id}");
+    /// <summary>The page's program. <c>DocumentedCodeCoverageTests</c> compares the two.</summary>
+    private async Task RunApplicationAsync()
+    {
+        var token = await File.ReadAllTextAsync(Here("shop.token"));
+        var connectionString =
+            Here("Servers=https://db0.example.org:8080,https://db1.example.org:8080,https://db2.example.org:8080;Database=shop;Ca=ca.pem")
+            + $";Token={token.Trim()}";
+
+        await using var connection = new DistDbConnection(connectionString);
+        await connection.OpenAsync();
+
+        await using var command = connection.CreateCommand();
+        command.CommandText = "CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, item TEXT)";
+        await command.ExecuteNonQueryAsync();
+
+        command.CommandText = "INSERT INTO orders (item) VALUES ('coffee') RETURNING id";
+        Console.WriteLine($"Saved order {await command.ExecuteScalarAsync()}");
+    }
+
+    /// <summary>Runs commands of the page, which must succeed, and returns their output.</summary>
+    private async Task<string> RunAsync(string folder, string commands)
+    {
+        var (exitCode, output) = await BashCommand.RunAsync(folder, "set -e\n" + OnLoopback(commands));
+        exitCode.Should().Be(0, output);
+        return output;
+    }
+
+    /// <summary>Adapts a string of the page's program, which does not run in the folder with the token and the CA.</summary>
+    private string Here(string text) =>
+        OnLoopback(text)
+            .Replace("shop.token", Path.Combine(Own, "shop.token"), StringComparison.Ordinal)
+            .Replace("ca.pem", Path.Combine(Own, "ca.pem"), StringComparison.Ordinal);
+
+    private string OnLoopback(string text) => Hosts().Replace(text, host => $"127.0.0.1:{_port + (host.Value[2] - '0')}");
+
+    private string SettingsOf(int id) => Path.Combine(Own, $"node-{id}");
 
     /// <summary>Replaces the paths of a machine by folders of this test.</summary>
     private string OnMachine(int id, string text) =>
@@ -110,6 +196,6 @@ public sealed partial class ProductionTests : IDisposable
         _nodes.Add(DistDbProcess.Start(data, settings, settings["DISTDB_START"].Split(' ')));
     }
 
-    [GeneratedRegex(@"db\d\.example\.org")]
+    [GeneratedRegex(@"db\d\.example\.org(:8080)?")]
     private static partial Regex Hosts();
 }
