@@ -72,8 +72,8 @@ internal sealed class ToolHelp(HelpAction usual, IReadOnlyDictionary<Command, st
         output.WriteLine();
         output.WriteLine("Usage:");
         output.WriteLine("  distdb <command> [options]");
-        output.WriteLine("  distdb <command> --help");
-        output.WriteLine("  distdb --version");
+        output.WriteLine("  distdb <command> --help, or distdb help <command>");
+        output.WriteLine("  distdb --version, or distdb version");
         foreach (var group in commands.GroupBy(HelpHeading.Of))
         {
             output.WriteLine();

@@ -15,7 +15,7 @@ internal static class ToolRunner
     {
         configuration ??= new();
         ToolHelp.AddTo(root);
-        var parsed = root.Parse(arguments);
+        var parsed = root.Parse(Normalize(root, arguments));
         return parsed.Action is ParseErrorAction ? Task.FromResult(ExplainUsage(parsed, configuration)) : parsed.InvokeAsync(configuration);
     }
 
@@ -67,13 +67,23 @@ internal static class ToolRunner
             }
         );
 
+    /// <summary>Accepts the forms that users know from other programs: <c>distdb help [command]</c> and <c>distdb version</c>.</summary>
+    private static string[] Normalize(Command root, IReadOnlyList<string> arguments) =>
+        arguments.ToArray() switch
+        {
+            // With --help, the parser would ignore an unknown command, and show the general help instead of an error.
+            ["help", .. var command] => root.Parse(command).UnmatchedTokens.Count > 0 ? command : [.. command, "--help"],
+            ["version" or "-v" or "-V"] => ["--version"],
+            var others => others,
+        };
+
     private static int ExplainUsage(ParseResult parsed, InvocationConfiguration configuration)
     {
         var command = parsed.CommandResult.Command;
-        if (command is RootCommand && parsed.UnmatchedTokens is [var word, ..])
+        if (command.Subcommands.Count > 0 && parsed.UnmatchedTokens is [var word, ..])
         {
             // The parser reports three errors for this, the first of which says that no command was given.
-            configuration.Error.WriteLine($"distdb: unknown command or option \"{word}\".");
+            configuration.Error.WriteLine($"distdb: unknown command or option \"{word}\".{Suggest(command, word)}");
         }
         else
         {
@@ -95,12 +105,27 @@ internal static class ToolRunner
                 )
             )
             {
-                configuration.Error.WriteLine($"distdb: {error.Message}");
+                var unknown = parsed.Tokens.FirstOrDefault(token =>
+                    token is { Type: TokenType.Argument, Value: ['-', '-', ..] }
+                    && error.Message.Contains($"'{token.Value}'", StringComparison.Ordinal)
+                );
+                configuration.Error.WriteLine($"distdb: {error.Message}{(unknown is null ? "" : Suggest(command, unknown.Value))}");
             }
         }
 
         configuration.Error.WriteLine($"See: distdb {PathOf(parsed.CommandResult)}--help");
         return ExitCode.WrongUsage;
+    }
+
+    /// <summary>A sentence that names the subcommand or option that an unknown word resembles; empty if there is none.</summary>
+    private static string Suggest(Command command, string word)
+    {
+        IEnumerable<string> names =
+        [
+            .. command.Subcommands.Concat<Symbol>(command.Options).Where(symbol => !symbol.Hidden).Select(symbol => symbol.Name),
+            .. command is RootCommand ? (string[])["help", "version"] : ["--help"],
+        ];
+        return Spelling.FindNearest(word, names.Where(name => name != word)) is { } nearest ? $" Did you mean \"{nearest}\"?" : "";
     }
 
     /// <summary>The command's path, such as <c>token create </c>; empty for the program itself.</summary>
@@ -109,7 +134,7 @@ internal static class ToolRunner
 
     private static int Fail(ParseResult parsed, string message, int exitCode)
     {
-        parsed.InvocationConfiguration.Error.WriteLine($"distdb: {message}");
+        parsed.InvocationConfiguration.Error.WriteLine($"distdb: {ApiAdvice.ForTools(message)}");
         return exitCode;
     }
 }

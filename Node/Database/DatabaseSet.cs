@@ -123,8 +123,8 @@ internal sealed class DatabaseSet : IDisposable
     public static Failure NoSuchDatabase(string name) =>
         new(
             FailureCode.NoSuchDatabase,
-            $"The database \"{name}\" does not exist. Nothing was done; create it first (CREATE DATABASE), or omit "
-                + $"\"database\" to use \"{_mainName}\"."
+            $"The database \"{name}\" does not exist. Nothing was done; check the name, or create the database with CREATE DATABASE. "
+                + "GET /databases lists the existing ones."
         );
 
     /// <summary>The path of a database's file. Thread safe.</summary>

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using System.Text.RegularExpressions;
 using DistDb.Data;
 using DistDb.Data.Core;
 using DistDb.Node.Api;
@@ -13,19 +14,18 @@ namespace DistDb.Tools.Client;
 /// Options common to all tools: how to reach the cluster and the output format. Each has an environment variable, which the command line
 /// overrides.
 /// </summary>
-internal sealed class ConnectionOptions
+internal sealed partial class ConnectionOptions
 {
     /// <summary>Highest valid port number.</summary>
     private const int PortMax = 65_535;
 
-    private readonly Option<Uri[]> _url = new("--url")
+    private readonly Option<string?> _url = new("--url")
     {
         Description =
-            "Address of any node, such as http://127.0.0.1:8081, or several separated by commas; the tool finds "
-            + "the others [DISTDB_URL; default: --host and --base-port]",
+            "Address of any node, such as 127.0.0.1:8081 or https://db0.example.org:8080, or several separated by commas; the tool "
+            + "finds the others [DISTDB_URL; default: --host and --base-port]",
         HelpName = "url",
-        CustomParser = result => ParseUrls(result, result.Tokens[0].Value),
-        DefaultValueFactory = result => Environment("DISTDB_URL") is { } url ? ParseUrls(result, url) : [],
+        DefaultValueFactory = _ => Environment("DISTDB_URL"),
     };
 
     private readonly Option<string> _host = new("--host")
@@ -56,7 +56,8 @@ internal sealed class ConnectionOptions
 
     private readonly Option<string?> _ca = new("--ca")
     {
-        Description = "PEM file with the CAs to trust, instead of the operating system's; without --url, this selects https [DISTDB_CA]",
+        Description =
+            "PEM file with the CAs to trust, instead of the operating system's; selects https, unless --url has http:// [DISTDB_CA]",
         HelpName = "file",
         DefaultValueFactory = _ => Environment("DISTDB_CA"),
     };
@@ -95,7 +96,7 @@ internal sealed class ConnectionOptions
             // With DISTDB_URL of a production cluster, "--base-port 9000" must still mean this machine.
             !IsGiven(parsed, _url) && (IsGiven(parsed, _host) || IsGiven(parsed, _basePort))
                 ? []
-                : parsed.GetValue(_url)!,
+                : ReadUrls(parsed),
             Reachable(parsed.GetValue(_host)!),
             parsed.GetValue(_basePort),
             TimeSpan.FromSeconds(parsed.GetValue(_timeout)),
@@ -144,6 +145,30 @@ internal sealed class ConnectionOptions
             throw new ToolException(e.Message, ExitCode.WrongUsage);
         }
     }
+
+    /// <summary>Reads <c>--url</c>. An address such as <c>db0:8080</c> gets the same scheme as one from <c>--host</c>.</summary>
+    /// <exception cref="ToolException">An address is invalid.</exception>
+    private Uri[] ReadUrls(ParseResult parsed)
+    {
+        if (parsed.GetValue(_url) is not { } list)
+        {
+            return [];
+        }
+
+        var scheme = ReadCaPath(parsed) is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps;
+        var addresses = LocationOptionGroup.Split(list).Select(text => HostAndPort().IsMatch(text) ? $"{scheme}://{text}" : text);
+        try
+        {
+            return NodeAddress.ParseList(string.Join(',', addresses));
+        }
+        catch (FormatException e)
+        {
+            throw new ToolException(e.Message, ExitCode.WrongUsage);
+        }
+    }
+
+    [GeneratedRegex("^[^/]+:[0-9]+(/|$)")]
+    private static partial Regex HostAndPort();
 
     private static T? Parse<T>(ArgumentResult result, string text, Func<string, T> parse)
         where T : class

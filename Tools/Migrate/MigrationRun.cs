@@ -213,7 +213,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
 
     private void Fail(DatabaseState state, string error, DistDbException? cause = null)
     {
-        state.Error = error;
+        state.Error = ApiAdvice.ForTools(error);
         if ((mode == MigrationMode.Apply && !KeepsGoing) || (cause is not null && MatchingDatabases.AffectsAll(cause)))
         {
             _isStopped = true;

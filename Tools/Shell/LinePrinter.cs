@@ -2,8 +2,10 @@ using DistDb.Data.Core;
 
 namespace DistDb.Tools.Shell;
 
-/// <summary>Prints each value as <c>name = value</c>, with an empty line between rows. Values are not truncated.</summary>
-internal sealed class LinePrinter(TextWriter output) : RowsPrinter(output)
+/// <summary>Prints each value as <c>name = value</c>, with an empty line between rows.</summary>
+/// <param name="output">Receives the lines.</param>
+/// <param name="cuts">Whether to truncate long values.</param>
+internal sealed class LinePrinter(TextWriter output, bool cuts) : RowsPrinter(output)
 {
     public override void End() { }
 
@@ -17,7 +19,7 @@ internal sealed class LinePrinter(TextWriter output) : RowsPrinter(output)
         var width = Columns.Max(column => column.Length);
         for (var i = 0; i < row.Length; i++)
         {
-            Output.WriteLine($"{ToolConsole.Printable(Columns[i]).PadLeft(width)} = {ToolConsole.Show(row[i], quoted: false, cut: false)}");
+            Output.WriteLine($"{ToolConsole.Printable(Columns[i]).PadLeft(width)} = {ToolConsole.Show(row[i], quoted: false, cuts)}");
         }
     }
 }

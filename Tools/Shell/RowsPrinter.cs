@@ -5,6 +5,9 @@ namespace DistDb.Tools.Shell;
 /// <summary>Output formats of the shell.</summary>
 internal enum OutputMode
 {
+    /// <summary>Like <see cref="Table"/>, but like <see cref="Line"/> for rows that are wider than the terminal.</summary>
+    Auto,
+
     /// <summary>Tables with borders.</summary>
     Table,
 
@@ -32,10 +35,10 @@ internal abstract class RowsPrinter(TextWriter output)
     public static RowsPrinter Create(OutputMode mode, TextWriter output, bool isTerminal) =>
         mode switch
         {
-            OutputMode.Table => new TablePrinter(output, isTerminal),
+            OutputMode.Auto or OutputMode.Table => new TablePrinter(output, isTerminal, wraps: mode == OutputMode.Table),
             OutputMode.Json => new JsonPrinter(output),
             OutputMode.Csv => new CsvPrinter(output),
-            OutputMode.Line => new LinePrinter(output),
+            OutputMode.Line => new LinePrinter(output, cuts: false),
             _ => throw new ArgumentOutOfRangeException(nameof(mode), mode, null),
         };
 

@@ -63,7 +63,14 @@ internal sealed class ShellCommands
             ),
             new(".backup", "FILE", "Save the database to a SQLite file", 1, 1, BackUpAsync),
             new(".timer", "on|off", "Show the execution time of each statement", 0, 1, SetTimerAsync),
-            new(".mode", "table|json|csv|line", "Output format; tables on a terminal truncate long values", 0, 1, SetModeAsync),
+            new(
+                ".mode",
+                "auto|table|json|csv|line",
+                "Output format; auto prints a table if it fits the terminal, otherwise lines",
+                0,
+                1,
+                SetModeAsync
+            ),
             new(".help", "", "This list", 0, 0, HelpAsync),
             new(".quit", "", "Quit the shell (also exit, quit and Ctrl-D)", 0, 0, QuitAsync),
         ];

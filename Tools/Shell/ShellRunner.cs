@@ -193,7 +193,7 @@ internal sealed class ShellRunner
         }
     }
 
-    private void Fail(string message) => _errorConsole.Line($"Error: {message}", new(Color.Red));
+    private void Fail(string message) => _errorConsole.Line($"Error: {ApiAdvice.ForTools(message)}", new(Color.Red));
 
     private async Task RunScriptAsync(TextReader reader, string name, CancellationToken cancellation)
     {

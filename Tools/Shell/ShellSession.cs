@@ -52,7 +52,7 @@ internal sealed class ShellSession : IAsyncDisposable
         set => _connection.ChangeDatabase(value);
     }
 
-    public OutputMode Mode { get; set; } = OutputMode.Table;
+    public OutputMode Mode { get; set; } = OutputMode.Auto;
 
     public bool HasTimer { get; set; }
 

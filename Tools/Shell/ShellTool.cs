@@ -15,6 +15,7 @@ internal static class ShellTool
             HelpName = "name",
             DefaultValueFactory = _ => "main",
         };
+        var name = new Argument<string?>("database") { Description = "The same as --database", Arity = ArgumentArity.ZeroOrOne };
         var pattern = MatchingDatabases.CreateOption("Run the queries of -c in");
         var statements = new Option<string[]>("--command", "-c")
         {
@@ -37,6 +38,7 @@ internal static class ShellTool
 
             Examples:
               distdb shell
+              distdb shell shop
               distdb shell --url http://10.0.0.1:8080,http://10.0.0.2:8080 --database shop
               distdb shell -c "SELECT count(*) FROM users"
               distdb shell --csv < report.sql > report.csv
@@ -45,6 +47,7 @@ internal static class ShellTool
             """
         )
         {
+            name,
             database,
             pattern,
             statements,
@@ -52,10 +55,17 @@ internal static class ShellTool
         };
         command.Validators.Add(result =>
         {
-            if (
-                result.GetResult(pattern) is not null
-                && (result.GetResult(statements) is null || result.GetResult(database) is { Implicit: false })
-            )
+            var (argument, hasOption) = (result.GetValue(name), result.GetResult(database) is { Implicit: false });
+            if (argument is ['-', ..])
+            {
+                // The parser takes an unknown option for the argument, but no database's name begins with a hyphen.
+                result.AddError($"Unrecognized command or argument '{argument}'.");
+            }
+            else if (argument is not null && hasOption)
+            {
+                result.AddError($"'{argument}' and --database both name a database; use only one of them. To run SQL, use -c.");
+            }
+            else if (result.GetResult(pattern) is not null && (result.GetResult(statements) is null || hasOption || argument is not null))
             {
                 result.AddError("Use --databases with -c, and without --database.");
             }
@@ -78,7 +88,7 @@ internal static class ShellTool
                 var mode =
                     settings.Json ? OutputMode.Json
                     : settings.Csv ? OutputMode.Csv
-                    : OutputMode.Table;
+                    : OutputMode.Auto;
                 if (parsed.GetValue(pattern) is { } names)
                 {
                     var timeout = settings.TimeoutOr(ShellSession.StatementTimeout);
@@ -92,7 +102,7 @@ internal static class ShellTool
                 await using var session = new ShellSession(cluster, settings, output, configuration.Error, isInteractive)
                 {
                     Consistency = level,
-                    Database = parsed.GetValue(database)!,
+                    Database = parsed.GetValue(name) ?? parsed.GetValue(database)!,
                     Mode = mode,
                 };
                 cluster.Moved = node =>

@@ -6,7 +6,13 @@ namespace DistDb.Tools.Shell;
 /// <summary>
 /// Prints tables with borders. Column widths depend on the rows in memory, so a long result is split into several tables.
 /// </summary>
-internal sealed class TablePrinter(TextWriter output, bool isTerminal) : RowsPrinter(output)
+/// <param name="output">Receives the tables.</param>
+/// <param name="isTerminal">Whether the output is a terminal; long values are then truncated.</param>
+/// <param name="wraps">
+/// Whether a table that is wider than the terminal wraps its values. Otherwise its rows and all later ones get one line for each value,
+/// as with <c>\x auto</c> in psql.
+/// </param>
+internal sealed class TablePrinter(TextWriter output, bool isTerminal, bool wraps) : RowsPrinter(output)
 {
     /// <summary>Rows per table. More would delay the output and use more memory.</summary>
     private const int RowsOfTable = 1000;
@@ -16,6 +22,7 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal) : RowsPri
 
     private readonly List<SqlValue[]> _rows = [];
     private readonly IAnsiConsole _console = ToolConsole.Create(output);
+    private LinePrinter? _lines;
 
     public override void End()
     {
@@ -35,6 +42,39 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal) : RowsPri
     }
 
     private void Show()
+    {
+        if (_lines is null && isTerminal && !wraps && MeasureTable() > _console.Profile.Width)
+        {
+            _lines = new(Output, cuts: true);
+            _lines.Begin(Columns);
+        }
+
+        if (_lines is null)
+        {
+            ShowTable();
+        }
+        else
+        {
+            _rows.ForEach(_lines.Add);
+        }
+
+        _rows.Clear();
+    }
+
+    /// <summary>The width of the table without wrapping. Each column adds a border and two spaces, and the table one more border.</summary>
+    private int MeasureTable() =>
+        1
+        + Columns
+            .Select(
+                (name, i) =>
+                    _rows
+                        .Select(row => ToolConsole.Show(row[i], quoted: false))
+                        .Append(ToolConsole.Printable(name))
+                        .Max(text => text.GetCellWidth())
+            )
+            .Sum(width => width + 3);
+
+    private void ShowTable()
     {
         var table = ToolConsole.NewTable(Columns);
         for (var i = 0; i < Columns.Count; i++)
@@ -62,6 +102,5 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal) : RowsPri
         }
 
         _console.Write(table);
-        _rows.Clear();
     }
 }

@@ -256,7 +256,7 @@ internal sealed class RequestFields(CommandKind kind)
         : DatabaseName.TryParse(Database, out var name) ? name
         : throw new RequestRejectedException(
             FailureCode.NoSuchDatabase,
-            $"\"{Database}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done; use \"main\", or omit \"database\"."
+            $"\"{Database}\" is not a valid database name: {DatabaseName.Rule}. Nothing was done; GET /databases lists the existing ones."
         );
 
     private static RequestRejectedException Missing(string field, string what) =>

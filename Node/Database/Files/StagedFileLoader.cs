@@ -51,8 +51,8 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
         {
             return new(
                 FailureCode.Conflict,
-                $"The database \"{load.Name}\" is not empty. Nothing was changed; choose another name, or overwrite it with "
-                    + "--replace (\"replace\" in a request)."
+                $"The database \"{load.Name}\" is not empty. Nothing was changed; choose another name, or overwrite it by "
+                    + "setting \"replace\"."
             );
         }
 

@@ -1,4 +1,5 @@
 using DistDb.Tests.Support;
+using DistDb.Tools;
 
 namespace DistDb.Tests.Integration.Tools;
 
@@ -18,6 +19,40 @@ public sealed class HelpTests
             .Select(line => line.Trim().Split(' ')[0])
             .Should()
             .Equal(DistDb.Program.CreateRoot().Subcommands.Select(command => command.Name));
+    }
+
+    [Theory]
+    [InlineData("help", "--help")]
+    [InlineData("help shell", "shell --help")]
+    [InlineData("help token create", "token create --help")]
+    [InlineData("version", "--version")]
+    [InlineData("-v", "--version")]
+    public async Task The_forms_of_other_programs_are_accepted(string typed, string meant)
+    {
+        var result = await FakeCluster.RunToolAsync(typed.Split(' '));
+
+        result.ExitCode.Should().Be(ExitCode.Success, result.Error);
+        result.Output.Should().NotBeEmpty().And.Be((await FakeCluster.RunToolAsync(meant.Split(' '))).Output);
+    }
+
+    [Theory]
+    [InlineData("statsu", "status")]
+    [InlineData("help statsu", "status")]
+    [InlineData("Backups", "backup")]
+    [InlineData("mig", "migrate")]
+    [InlineData("token lst", "list")]
+    [InlineData("--verison", "--version")]
+    [InlineData("status --jsno", "--json")]
+    [InlineData("shell --jsno", "--json")]
+    [InlineData("shell --databse shop", "--database")]
+    [InlineData("frobnicate", null)]
+    public async Task A_typo_gets_the_nearest_name_as_a_suggestion(string typed, string? nearest)
+    {
+        var result = await FakeCluster.RunToolAsync(typed.Split(' '));
+
+        result.ExitCode.Should().Be(ExitCode.WrongUsage);
+        result.Error.Should().Match(error => error.Contains("Did you mean") == (nearest != null));
+        result.Error.Should().Contain(nearest is null ? typed : $"Did you mean \"{nearest}\"?");
     }
 
     [Fact]

@@ -46,6 +46,14 @@ public sealed class ShellTerminalTests
                 rows.Any(row => row.StartsWith("Error: Cancelled.", StringComparison.Ordinal)) && AtPrompt(rows)
             );
 
+            // With its borders, the first table is exactly as wide as the terminal, and the second one would be one character wider.
+            shell.Type("SELECT printf('%.52c', 'f') AS fits, 7 AS n;" + PseudoTerminal.Enter);
+            await shell.WaitForAsync("a table", rows => rows.Contains($"│ {new string('f', 52)} │ 7 │") && AtPrompt(rows));
+            shell.Type("SELECT printf('%.53c', 'w') AS wide, 7 AS n;" + PseudoTerminal.Enter);
+            await shell.WaitForAsync("one value per line", rows => rows.Contains("   n = 7") && AtPrompt(rows));
+
+            shell.Type(".mode table" + PseudoTerminal.Enter);
+            await shell.WaitForAsync("a prompt", rows => rows.Contains("main> .mode table") && AtPrompt(rows));
             shell.Type("SELECT printf('%.200c', 'a') AS first, 7 AS n, printf('%.50c', 'b') AS second;" + PseudoTerminal.Enter);
             await shell.WaitForAsync("a wide row", rows => AfterStatement(rows).Contains("1 row.") && AtPrompt(rows));
             var table = AfterStatement(shell.Rows)
@@ -63,7 +71,7 @@ public sealed class ShellTerminalTests
         using (var shell = Start(cluster, history))
         {
             await shell.WaitForAsync("a prompt", AtPrompt);
-            shell.Type(PseudoTerminal.Up + PseudoTerminal.Up + PseudoTerminal.Up);
+            shell.Type(string.Concat(Enumerable.Repeat(PseudoTerminal.Up, 6)));
             await shell.WaitForAsync("what was typed in the last run", rows =>
                 rows.Contains("main> SELECT 'several lines'") && rows.Contains(" ...> AS title;")
             );

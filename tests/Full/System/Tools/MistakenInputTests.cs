@@ -36,6 +36,50 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
         (await _shops.QueryAsync("SELECT * FROM t")).Should().Be("a,1");
     }
 
+    [Theory]
+    [InlineData("import main FILE", "overwrite it with --replace.")]
+    [InlineData("shell --database chinok -c .tables", "\"distdb shell -c .databases\" lists")]
+    [InlineData("shell app.db -c .tables", "\"distdb shell -c .databases\" lists")]
+    [InlineData("compact chinok", "\"distdb shell -c .databases\" lists")]
+    [InlineData("activity --cancel 0-1", "\"distdb activity\" lists")]
+    [InlineData("token create shop --role admin --database main", "--database cannot be used")]
+    [InlineData("token create shop --role read --expires 99999999d", "--expires must be")]
+    [InlineData("shell main --database main", "use only one of them")]
+    public async Task Advice_names_commands_and_options_instead_of_the_http_api(string command, string advice)
+    {
+        (await Node.ExecAsync("CREATE TABLE IF NOT EXISTS kept (a)")).IsOk.Should().BeTrue();
+        var path = Path.Combine(_shops.Folder, "dump.sql");
+        await File.WriteAllTextAsync(path, "CREATE TABLE t (a);");
+
+        var result = await FakeCluster.RunToolAsync([
+            .. command.Split(' ').Select(word => word == "FILE" ? path : word),
+            "--url",
+            $"{Node.Address}",
+        ]);
+
+        result.ExitCode.Should().NotBe(Success);
+        result.Error.Should().Contain(advice).And.NotMatchRegex("GET /|\"(replace|databases?|expires_in_s)\"");
+    }
+
+    [Fact]
+    public async Task The_shell_takes_a_database_as_its_argument_and_an_address_without_a_scheme()
+    {
+        await _shops.CreateAsync("a");
+        await _shops.ExecuteAsync("a", "CREATE TABLE t AS SELECT 7 AS n");
+
+        var result = await FakeCluster.RunToolAsync(
+            "shell",
+            _shops["a"],
+            "--url",
+            Node.Address.Authority,
+            "--csv",
+            "-c",
+            "SELECT n FROM t"
+        );
+
+        result.Output.Should().Be("n\r\n7\r\n", result.Error);
+    }
+
     [Fact]
     public async Task An_address_with_the_path_of_a_database_does_not_lead_to_main()
     {

@@ -61,7 +61,7 @@ public sealed class ShellTests : IDisposable
     [Theory]
     [InlineData(".nothing", "Unknown command .nothing")]
     [InlineData(".use", "Usage: .use DB")]
-    [InlineData(".mode fancy", "\"fancy\" is not one of table, json, csv, line.")]
+    [InlineData(".mode fancy", "\"fancy\" is not one of auto, table, json, csv, line.")]
     [InlineData(".read /nowhere/at/all", "/nowhere/at/all cannot be read")]
     [InlineData("SELECT @a", "The statement has a parameter")]
     [InlineData("COMMIT", "cannot commit - no transaction is active.")]
