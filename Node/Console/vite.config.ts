@@ -30,6 +30,9 @@ export default defineConfig({
   html: { cspNonce: '__CSP_NONCE__' },
   build: {
     target: 'es2022',
+    // These are the first versions with light-dark(). For older ones, the build would replace it with rules that follow only the system's
+    // theme, and ignore the one that the user has chosen.
+    cssTarget: ['chrome123', 'firefox120', 'safari17.5'],
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     chunkSizeWarningLimit: 1000,

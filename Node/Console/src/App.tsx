@@ -8,6 +8,7 @@ import {
   ClusterIcon,
   DataIcon,
   HistoryIcon,
+  KeyIcon,
   MasterIcon,
   OperationsIcon,
   OutboxIcon,
@@ -41,6 +42,7 @@ const loaders = {
   data: () => import('./pages/data/DataPage'),
   operations: () => import('./pages/operations/OperationsPage'),
   master: () => import('./pages/master/MasterPage'),
+  tokens: () => import('./pages/tokens/TokensPage'),
   backups: () => import('./pages/backups/BackupsPage'),
   history: () => import('./pages/history/HistoryPage'),
   activity: () => import('./pages/activity/ActivityPage'),
@@ -58,6 +60,7 @@ const pages: PageEntry[] = [
   { path: 'outbox', title: 'Outbox', Icon: OutboxIcon, Page: lazy(loaders.outbox) },
   { path: 'operations', title: 'Operations', Icon: OperationsIcon, Page: lazy(loaders.operations) },
   { path: 'master', title: 'Master', Icon: MasterIcon, Page: lazy(loaders.master) },
+  { path: 'tokens', title: 'Tokens', Icon: KeyIcon, Page: lazy(loaders.tokens) },
   { path: 'backups', title: 'Backups', Icon: BackupsIcon, Page: lazy(loaders.backups) },
   { path: 'history', title: 'Query log', Icon: HistoryIcon, Page: lazy(loaders.history) },
 ]
@@ -68,8 +71,9 @@ export function App() {
   const [isMenuOpen, menu] = useDisclosure()
   const [path] = useRoute()
   const { edits } = usePendingEdits()
-  const mayReadLog = useSession().mayUse('history_query')
-  const offered = pages.filter(p => p.path !== 'history' || mayReadLog)
+  const session = useSession()
+  // Until the permissions are known, a link to a page must not show another one.
+  const offered = pages.filter(p => session.mayOpen(p.path) || (p.path === path && session.access === null))
   const page = offered.find(p => p.path === path) ?? pages[0]!
   useEffect(menu.close, [path])
   useLoadAhead()

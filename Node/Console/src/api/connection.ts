@@ -1,5 +1,6 @@
-import { ApiError, FileError, UnreachableError } from './errors'
+import { ApiError, BlockedError, FileError, UnreachableError } from './errors'
 import { parseJson, toJson } from './json'
+import { explainBlocked, isPageAt } from './origins'
 import { limitConnections } from './policy'
 import { readEvents } from './stream'
 import { upload } from './upload'
@@ -17,6 +18,9 @@ const requestMs = 60_000
  * of its database.
  */
 export const longTimeoutMs = 600_000
+
+/** How long the cluster may take to report that a node has stopped. Until then, a node that does not respond may be up or down. */
+const reportMs = 2000
 
 /** The delay before all nodes are tried again. */
 const pauseMs = 1000
@@ -41,8 +45,10 @@ export interface ConnectionState {
   readonly cluster: ClusterStatus | null
   /** When `cluster` was received, as returned by performance.now(). */
   readonly heardAt: number
-  /** The last automatic failover to another node. */
+  /** The last automatic failover to another node, until the node that failed has returned. */
   readonly moved: { readonly from: number; readonly to: number } | null
+  /** Why the page could not switch to the node that the user selected, if that node is up. */
+  readonly blocked: BlockedError | null
 }
 
 export interface RequestOptions {
@@ -68,7 +74,7 @@ export interface RequestOptions {
  * and repeats the requests that are safe to repeat: reads, and writes with an `id`.
  */
 export class Connection {
-  #state: ConnectionState = { phase: 'connecting', base: null, node: null, cluster: null, heardAt: 0, moved: null }
+  #state: ConnectionState = { phase: 'connecting', base: null, node: null, cluster: null, heardAt: 0, moved: null, blocked: null }
   #token: string | null
   #listeners = new Set<() => void>()
   /** Aborts the current event stream. */
@@ -106,6 +112,7 @@ export class Connection {
   /** Switches to a node that the user selected. */
   moveTo(base: string): void {
     this.#wanted = base
+    this.forgetBlocked()
     this.#stream?.abort()
     this.#woken.resolve()
     this.#woken = Promise.withResolvers<void>()
@@ -114,6 +121,11 @@ export class Connection {
   /** Hides the notice about the last failover. */
   forgetMove(): void {
     this.#set({ moved: null })
+  }
+
+  /** Hides the notice about a selected node that the page cannot reach. */
+  forgetBlocked(): void {
+    this.#set({ blocked: null })
   }
 
   /** Keeps an event stream open, as long as the page is. */
@@ -138,6 +150,8 @@ export class Connection {
       if (await this.#listen(base, isChosen)) {
         failed.clear()
         this.#set({ phase: this.#state.phase === 'live' ? 'connecting' : this.#state.phase })
+      } else if (isChosen && base !== this.#state.base) {
+        void this.#findBlocked(base).then(blocked => this.#set({ blocked }))
       }
 
       failed.add(base)
@@ -218,21 +232,47 @@ export class Connection {
   #heard(base: string, cluster: ClusterStatus, isChosen: boolean): void {
     const { node } = this.#state
     if (node === null) {
-      limitConnections(cluster.nodes.map(m => originOf(m.address)))
+      limitConnections(originsOf(cluster))
     }
 
     const hasMoved = node !== null && node !== cluster.node && !isChosen
+    const reachableIn = (status: ClusterStatus | null) => status?.nodes.find(m => m.id === this.#state.moved?.from)?.reachable
+    const hasReturned = reachableIn(this.#state.cluster) === false && reachableIn(cluster) === true
     this.#set({
       phase: 'live',
       base,
       node: cluster.node,
       cluster,
       heardAt: performance.now(),
+      ...(hasReturned && { moved: null }),
       ...(hasMoved && { moved: { from: node, to: cluster.node } }),
     })
   }
 
+  /** After a request to another node has failed, finds out whether only this browser cannot reach it. Returns null if not. */
+  async #findBlocked(base: string): Promise<BlockedError | null> {
+    const findIfUp = () => this.#state.cluster?.nodes.find(m => originOf(m.address) === base && m.reachable)
+    const probe = fetch(`${base}/health/live`, { signal: AbortSignal.timeout(connectMs), cache: 'no-store' })
+    const responds = await probe.then(
+      () => true,
+      () => false,
+    )
+    if (responds) {
+      return null
+    }
+
+    for (const end = performance.now() + reportMs; findIfUp() && performance.now() < end; ) {
+      await new Promise(done => setTimeout(done, 100))
+    }
+
+    const member = findIfUp()
+    return member && this.#state.phase === 'live'
+      ? new BlockedError(base, member.id, explainBlocked(base, originsOf(this.#state.cluster)))
+      : null
+  }
+
   async #send<T>(base: string, path: string, options: RequestOptions): Promise<T> {
+    const isToOtherNode = options.base !== undefined && base !== this.#state.base
     const requests = this.#requests.get(base) ?? new AbortController()
     this.#requests.set(base, requests)
     const signals = [
@@ -267,7 +307,7 @@ export class Connection {
         throw error
       }
 
-      throw new UnreachableError(base)
+      throw (isToOtherNode ? await this.#findBlocked(base) : null) ?? new UnreachableError(base)
     }
 
     if (response.ok) {
@@ -300,6 +340,11 @@ export function originOf(address: string): string {
   return address.replace(/\/+$/, '')
 }
 
+/** The origins of all members. */
+export function originsOf(cluster: ClusterStatus | null): string[] {
+  return (cluster?.nodes ?? []).map(m => originOf(m.address))
+}
+
 function mayBeSentAgain({ method = 'GET', body }: RequestOptions): boolean {
   if (method === 'GET') {
     return true
@@ -314,9 +359,18 @@ function isAboutTheNode(error: unknown): boolean {
   return error instanceof UnreachableError || (error instanceof ApiError && (error.code === 'not_ready' || error.code === 'repairing'))
 }
 
-/** Nodes advise to send a schema change to the master. That is impossible while it is down. */
+/** Nodes advise to send a schema change to the master. That is impossible while it is down, or through a tunnel to another node. */
 function withMasterState(problem: Problem, cluster: ClusterStatus | null): Problem {
   const master = cluster?.nodes.find(n => n.role === 'master')
+  if (problem.code === 'not_master' && master?.reachable && !isPageAt(originsOf(cluster))) {
+    const cause = explainBlocked(originOf(master.address), originsOf(cluster))
+    return {
+      ...problem,
+      title: 'This browser cannot reach the master',
+      detail: `Only the master may change the schema, so nothing was done. The cluster reports that node ${master.id} is up. ${cause}`,
+    }
+  }
+
   return problem.code === 'not_master' && master?.reachable === false
     ? {
         ...problem,

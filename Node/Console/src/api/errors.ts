@@ -23,6 +23,19 @@ export class UnreachableError extends Error {
   }
 }
 
+/** The cluster reports that a node is up, but this browser cannot connect to it. */
+export class BlockedError extends UnreachableError {
+  constructor(
+    address: string,
+    readonly node: number,
+    cause: string,
+  ) {
+    super(address)
+    this.name = 'BlockedError'
+    this.message = `The cluster reports that node ${node} is up. ${cause}`
+  }
+}
+
 /** A file could not be saved, for a reason unrelated to the state of the node. */
 export class FileError extends Error {
   constructor(
@@ -38,6 +51,10 @@ export class FileError extends Error {
 export function describe(error: unknown): { title: string; detail: string; code?: ProblemCode } {
   if (error instanceof ApiError) {
     return { title: error.problem.title, detail: error.problem.detail, code: error.code }
+  }
+
+  if (error instanceof BlockedError) {
+    return { title: `This browser cannot reach node ${error.node}`, detail: error.message }
   }
 
   if (error instanceof UnreachableError) {

@@ -20,6 +20,7 @@ const pages = {
   outbox: 'Outbox',
   operations: 'Operations',
   master: 'Master',
+  tokens: 'Tokens',
   backups: 'Backups',
   history: 'Query log',
 }
@@ -36,7 +37,7 @@ export default function CommandPalette({ onClose, onShortcuts }: CommandPaletteP
   const current = useConnectionState('node')
   const nodes = useNodes()
   const mayChange = useSession().can('schema')
-  const mayReadLog = useSession().mayUse('history_query')
+  const { mayOpen } = useSession()
   const { data } = useDatabases()
   const { data: saved } = useGet<{ queries: SavedQuery[] }>('/saved-queries')
   const { setColorScheme } = useMantineColorScheme()
@@ -67,7 +68,7 @@ export default function CommandPalette({ onClose, onShortcuts }: CommandPaletteP
       group: 'Pages',
       actions: [
         ...Object.entries(pages)
-          .filter(([path]) => path !== 'history' || mayReadLog)
+          .filter(([path]) => mayOpen(path))
           .map(([path, title]) => link(title, lastHrefOf(path))),
         ...databases.map(d => link(`Diagram of ${d.name}`, view(d.name, 'diagram'))),
       ],

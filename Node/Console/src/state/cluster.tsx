@@ -1,5 +1,6 @@
 import { createContext, useSyncExternalStore, type ReactNode } from 'react'
 import { Connection, originOf, type ConnectionState } from '../api/connection'
+import { isPageAt } from '../api/origins'
 import type { ClusterStatus, Member } from '../api/types'
 import { useRequired } from './required'
 
@@ -65,8 +66,7 @@ export function useOriginOf(id: number | undefined): string | null {
   const node = useConnectionState('node')
   const base = useConnectionState('base')
   const wanted = nodes.find(n => n.id === id)
-  const placeOf = (origin: string) => origin.replace(/\/\/(localhost|\[::1\])/, '//127.0.0.1')
-  const isDirect = nodes.some(n => placeOf(n.origin) === placeOf(location.origin))
+  const isDirect = isPageAt(nodes.map(n => n.origin))
   // The connected node may have several addresses, and the current one certainly works.
   return isDirect && wanted?.reachable && id !== node ? wanted.origin : base
 }

@@ -17,6 +17,8 @@ export interface Session {
   can(role: Role): boolean
   /** False if the token is limited to other databases. */
   mayUse(database: string): boolean
+  /** False if a page, such as `tokens`, needs permissions that the token lacks. */
+  mayOpen(page: string): boolean
   readonly hasToken: boolean
   signIn(token: string): void
   signOut(): void
@@ -87,10 +89,13 @@ export function SessionProvider({ children }: { children: ReactNode }) {
       setToken(next)
       connection.setToken(next)
     }
+    const can = (role: Role) => access !== null && roles.indexOf(access.role) >= roles.indexOf(role)
+    const mayUse = (database: string) => access?.databases?.includes(database) ?? true
     return {
       access,
-      can: role => access !== null && roles.indexOf(access.role) >= roles.indexOf(role),
-      mayUse: database => access?.databases?.includes(database) ?? true,
+      can,
+      mayUse,
+      mayOpen: page => (page === 'tokens' ? can('admin') : page !== 'history' || mayUse('history_query')),
       hasToken: token !== null,
       signIn: change,
       signOut: () => {

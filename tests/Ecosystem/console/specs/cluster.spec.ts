@@ -68,10 +68,12 @@ test('switches to another node if its own fails, and reports it @main', async ({
   await page.getByRole('link', { name: 'Master' }).click()
   await page.getByRole('tab', { name: 'Nodes' }).click()
   await expect(page.getByRole('region', { name: 'Cluster nodes' }).getByText('down')).toBeVisible()
+  await expect(page.getByText('Node 1 is not responding')).toBeVisible()
 
   cluster.startNode(1)
   await cluster.whenReady(1)
   await expect(page.getByText('3 of 3 nodes up')).toBeVisible()
+  await expect(page.getByText(/not responding|Switched to node/)).toHaveCount(0)
 })
 
 test('if its node freezes, the page switches to another one and repeats a pending write, which is executed once', async ({

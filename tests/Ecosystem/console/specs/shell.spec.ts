@@ -12,7 +12,7 @@ const pages = [
   'data/main?show=new',
   'master/nodes',
   'master/verification',
-  'master/tokens',
+  'tokens',
   'backups',
   'history',
 ]
@@ -41,6 +41,34 @@ test('every page is accessible, in light theme on a desktop and dark theme on a 
     await expectAccessible(page, 'color-contrast', 'scrollable-region-focusable', 'aria-hidden-focus')
   }
 })
+
+for (const system of ['light', 'dark'] as const) {
+  test(`tables and results are readable in both themes if the system's theme is ${system} @main`, async ({ page, cluster }, info) => {
+    await cluster.exec("CREATE TABLE IF NOT EXISTS themed AS SELECT 1 AS id, 'Ann' AS name, NULL AS note, x'00ff' AS picture")
+    await page.emulateMedia({ colorScheme: system, reducedMotion: 'reduce' })
+    await open(page, cluster.url(0), 'data/main/themed')
+    for (const theme of [system, system === 'light' ? 'dark' : 'light']) {
+      if (theme !== system) {
+        await page.getByRole('button', { name: /^(Light|Dark) theme$/ }).click()
+      }
+
+      await expect(page.locator('html')).toHaveAttribute('data-mantine-color-scheme', theme)
+      for (const path of ['data/main/themed', 'sql?query=SELECT * FROM themed WHERE name <> \'Bob\' LIMIT 10']) {
+        await open(page, cluster.url(0), path)
+        if (path.startsWith('sql')) {
+          await page.getByRole('button', { name: 'Run all' }).click()
+        }
+
+        await expect(page.getByRole('columnheader', { name: /picture/ })).toBeVisible()
+        await page.screenshot({ path: info.outputPath(`${theme}-${path.slice(0, 3)}.png`), animations: 'disabled' })
+        await expectAccessible(page, 'color-contrast')
+      }
+
+      // The browser draws scrollbars and form controls in this scheme.
+      expect.soft(await page.evaluate(() => getComputedStyle(document.documentElement).colorScheme)).toBe(theme)
+    }
+  })
+}
 
 test('the pages are in a menu on a phone', async ({ page, cluster }) => {
   await page.setViewportSize({ width: 400, height: 800 })

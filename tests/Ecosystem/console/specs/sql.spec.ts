@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { connect, createServer, type AddressInfo } from 'node:net'
+import { pipeline } from 'node:stream'
 import type { Route } from '@playwright/test'
 import { expect, expectAccessible, expectToFit, open, test, type Page } from '../fixtures.ts'
 
@@ -260,6 +263,40 @@ test('if the master is down, makes the connected node the master and changes the
   cluster.startNode(0)
   await cluster.whenReady(0)
   await page.request.post(`${cluster.url(1)}/cluster/promote`, { data: { id: 0 } })
+})
+
+test('through a tunnel to another node, explains why it cannot reach the master, and does not replace it', async ({ page, cluster }) => {
+  const tunnel = createServer(near => {
+    // The error is that of a connection that the browser or the node has closed.
+    pipeline(near, connect(Number(new URL(cluster.url(1)).port), '127.0.0.1'), near, () => undefined)
+  })
+  await once(tunnel.listen(0, '127.0.0.1'), 'listening')
+  try {
+    await open(page, `http://127.0.0.1:${(tunnel.address() as AddressInfo).port}`, 'sql?query=CREATE TABLE sql_tunnelled (a)')
+    await page.getByRole('button', { name: 'Run all' }).click()
+    await expect(page.getByRole('alert')).toContainText(/This browser cannot reach the master.*reports that node 0 is up.*tunnel/)
+    await expect(page.getByRole('button', { name: /the master and run there/ })).toHaveCount(0)
+  } finally {
+    tunnel.close()
+  }
+})
+
+test('an empty tab uses the database that was browsed last, and a tab with a query keeps its own', async ({ page, cluster }) => {
+  await cluster.send({ command: 'create_db', database: 'browsed' })
+  const database = page.getByRole('combobox', { name: 'Database' })
+  await open(page, cluster.url(0), 'data/browsed')
+  await expect(page.getByRole('heading', { name: 'Data', level: 1 })).toBeVisible()
+  await page.getByRole('link', { name: 'SQL', exact: true }).click()
+  await expect(database).toHaveValue('browsed')
+
+  await write(page, 'SELECT 1')
+  await open(page, cluster.url(0), 'data/main')
+  await expect(page.getByRole('heading', { name: 'Data', level: 1 })).toBeVisible()
+  await page.getByRole('link', { name: 'SQL', exact: true }).click()
+  await expect(database).toHaveValue('browsed')
+  await page.getByRole('button', { name: 'New tab' }).click()
+  await expect(database).toHaveValue('main')
+  await cluster.send({ command: 'drop_db', database: 'browsed' })
 })
 
 test('tabs survive a reload', async ({ page, cluster }) => {

@@ -15,6 +15,21 @@ const test = base.extend<object, { secured: Cluster }>({
 
 test.use({ ignoreHTTPSErrors: true })
 
+test('if the browser rejects only the certificate of the master, the page says so and does not replace it', async ({ page, secured }) => {
+  // To a page, a rejected certificate looks like any other failed connection.
+  await page.route(`${secured.url(0)}/**`, route => route.abort())
+  await open(page, secured.url(1), 'sql?query=CREATE TABLE untrusted (a)')
+  await page.getByRole('button', { name: 'Run all' }).click()
+  const error = page.getByRole('region', { name: 'Results' }).getByRole('alert')
+  await expect(error).toContainText(/This browser cannot reach node 0.*reports that node 0 is up.*certificate/)
+  await expect(page.getByRole('button', { name: /the master and run there/ })).toHaveCount(0)
+
+  await page.getByRole('link', { name: 'Cluster' }).click()
+  await page.getByRole('combobox', { name: 'Connected node' }).click()
+  await page.getByRole('option', { name: 'Node 0' }).click()
+  await expect(page.getByRole('alert')).toContainText(/This browser cannot reach node 0.*certificate/)
+})
+
 test('over TLS, the page gets live data, sends statements, and switches to another node if its own fails', async ({ page, secured }) => {
   await open(page, secured.url(1), 'cluster')
   expect(await page.evaluate(() => window.isSecureContext && location.protocol)).toBe('https:')

@@ -15,7 +15,8 @@ const test = base.extend<object, { guarded: Cluster }>({
 
 test('creates the first token and a read-only one, which hides all write controls @main', async ({ page, guarded, context }) => {
   await guarded.exec('CREATE TABLE guarded_rows (id INTEGER PRIMARY KEY)')
-  await page.goto(`${guarded.url(0)}/#/master/tokens`)
+  await page.goto(guarded.url(0))
+  await page.getByRole('link', { name: 'Tokens' }).click()
 
   // The first token ends the event stream. Its response must not be lost if it arrives after that.
   await page.route('**/tokens/init', async route => {
@@ -47,6 +48,7 @@ test('creates the first token and a read-only one, which hides all write control
   await other.getByRole('link', { name: 'Master' }).click()
   await expect(other.getByRole('region', { name: 'All databases' })).toBeVisible()
   await expect(other.getByRole('button', { name: /Create|Drop/ })).toHaveCount(0)
+  await expect(other.getByRole('link', { name: 'Tokens' })).toHaveCount(0)
   await other.getByRole('link', { name: 'Data' }).click()
   await other.getByRole('navigation', { name: 'Databases' }).getByRole('link', { name: 'guarded_rows' }).click()
   await expect(other.getByText('guarded_rows has no rows')).toBeVisible()

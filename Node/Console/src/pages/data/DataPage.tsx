@@ -1,5 +1,5 @@
 import { Button, Group, Skeleton, Tabs } from '@mantine/core'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import type { Database, Table } from '../../api/types'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
@@ -7,6 +7,7 @@ import { ImportButton } from '../../components/ImportButton'
 import { Page } from '../../components/Page'
 import { sqlHrefOf } from '../../components/sqlLink'
 import { quoteName } from '../../components/sqlValues'
+import { rememberBrowsedDatabase } from '../../state/browsed'
 import { useDatabases } from '../../state/request'
 import { useSession } from '../../state/session'
 import { follow, hrefOf, useParams, useRoute, withParams } from '../../state/route'
@@ -27,6 +28,8 @@ export default function DataPage() {
   const { data, error, reload } = useDatabases(database ?? 'main')
   const databases = data?.databases
   const isLoadingTables = databases?.some(d => d.name === database && !data!.hasTables(d.name))
+  const shown = database ?? firstOf(databases ?? [])?.name
+  useEffect(() => rememberBrowsedDatabase(shown), [shown])
   const session = useSession()
   const [failure, setFailure] = useState<unknown>(null)
   return (
@@ -48,7 +51,7 @@ export default function DataPage() {
       <div className="data-page" data-chosen={database !== undefined || undefined}>
         <section className="panel data-tree">
           {data ? (
-            <SchemaTree {...data} database={database ?? firstOf(data.databases)?.name} table={table} round={databases} />
+            <SchemaTree {...data} database={shown} table={table} round={databases} />
           ) : (
             <Skeleton height={200} m="xs" />
           )}

@@ -3,23 +3,19 @@ import { Page } from '../../components/Page'
 import { AlertIcon } from '../../icons'
 import { useNodes } from '../../state/cluster'
 import { navigate, useRoute } from '../../state/route'
-import { useSession } from '../../state/session'
 import { DatabasesTab } from './DatabasesTab'
 import { NodesTab } from './NodesTab'
-import { TokensTab } from './TokensTab'
 import { VerificationTab } from './VerificationTab'
 
 /** Databases, and administration of the cluster. */
 export default function MasterPage() {
-  const session = useSession()
   const master = useNodes().find(n => n.role === 'master')
   const [, part] = useRoute()
   const tabs = [
-    { path: 'databases', title: 'Databases', isShown: true, Tab: DatabasesTab },
-    { path: 'nodes', title: 'Nodes', isShown: true, Tab: NodesTab },
-    { path: 'verification', title: 'Verification', isShown: true, Tab: VerificationTab },
-    { path: 'tokens', title: 'Tokens', isShown: session.can('admin'), Tab: TokensTab },
-  ].filter(t => t.isShown)
+    { path: 'databases', title: 'Databases', Tab: DatabasesTab },
+    { path: 'nodes', title: 'Nodes', Tab: NodesTab },
+    { path: 'verification', title: 'Verification', Tab: VerificationTab },
+  ]
   const shown = tabs.find(t => t.path === part) ?? tabs[0]!
   return (
     <Page title="Master" description={master && `Node ${master.id} at ${master.origin} is the master, which can always change the schema.`}>

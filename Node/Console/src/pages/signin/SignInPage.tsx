@@ -36,7 +36,7 @@ export function SignInPage() {
               Sign in
             </Button>
             <Text size="xs" c="dimmed">
-              Admins create tokens on the Master page, or with <code>distdb token create</code>.
+              Admins create tokens on the Tokens page, or with <code>distdb token create</code>.
             </Text>
           </Stack>
         </form>

@@ -184,6 +184,7 @@ function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onSh
   const [isPromoting, setPromoting] = useState(false)
   const connected = useConnectionState('node')
   const node = nodes.find(n => (run.target.base === null ? n.id === connected : n.origin === run.target.base))
+  const isMasterDown = nodes.some(n => n.role === 'master' && !n.reachable)
   const code = error instanceof ApiError ? error.code : null
   const isStopped = error instanceof DOMException && error.name === 'AbortError'
   // It is safe to send the statement again: the node executes each id only once.
@@ -201,7 +202,7 @@ function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onSh
             </Text>
           )}
           <Group gap="xs">
-            {code === 'not_master' && session.can('admin') && node && (
+            {code === 'not_master' && isMasterDown && session.can('admin') && node && (
               <Button
                 loading={isPromoting}
                 onClick={() => {

@@ -7,6 +7,7 @@ import { ApiError } from '../../api/errors'
 import type { PromoteAnswer } from '../../api/types'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { Page } from '../../components/Page'
+import { takeBrowsedDatabase } from '../../state/browsed'
 import { useConnection, useNodes } from '../../state/cluster'
 import { useQueryHistory } from '../../state/queryHistory'
 import { useDatabases } from '../../state/request'
@@ -69,6 +70,13 @@ export default function SqlPage() {
       markError(view.current, isInEditor ? faultOf(failed) : null)
     }
   }, [failed])
+  // An empty tab continues with the database of the Data page. A tab with a query keeps the database for which it was written.
+  useEffect(() => {
+    const database = current.text === '' ? takeBrowsedDatabase() : undefined
+    if (database !== undefined) {
+      change(current.id, { database })
+    }
+  }, [current.id])
   // A new tab starts with the database main, which the token may not include.
   const otherDatabase = current.text === '' && !session.mayUse(current.database) ? session.access?.databases?.[0] : undefined
   useEffect(() => {

@@ -1,8 +1,9 @@
 import { notifications } from '@mantine/notifications'
 import { useEffect } from 'react'
 import { cancelWrite } from '../../api/cancelWrite'
-import { originOf, type Connection } from '../../api/connection'
+import { originOf, originsOf, type Connection } from '../../api/connection'
 import { describe } from '../../api/errors'
+import { isPageAt } from '../../api/origins'
 import { addToHistory } from '../../state/queryHistory'
 import { reloadSchema } from '../../state/schema'
 import { onSignOut } from '../../state/session'
@@ -50,7 +51,8 @@ export async function startRun(connection: Connection, tabId: string, begun: Run
     }
   }
   let ended = await execute(connection, begun, control, show)
-  const master = connection.state.cluster?.nodes.find(n => n.role === 'master' && n.reachable)
+  const { cluster } = connection.state
+  const master = isPageAt(originsOf(cluster)) ? cluster?.nodes.find(n => n.role === 'master' && n.reachable) : undefined
   if (needsMaster(ended) && mayChangeSchema && !control.isStopped && master && originOf(master.address) !== ended.target.base) {
     const again = { ...resumed(ended, { ...ended.target, base: originOf(master.address) }), isSentToMaster: true }
     const atMaster = await execute(connection, again, control, show)

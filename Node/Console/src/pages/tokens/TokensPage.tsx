@@ -4,6 +4,7 @@ import type { NewToken, Role, Token } from '../../api/types'
 import { ConfirmDialog } from '../../components/ConfirmDialog'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
+import { Page } from '../../components/Page'
 import { Panel } from '../../components/Panel'
 import { ScrollTable } from '../../components/ScrollTable'
 import { formatTime } from '../../format'
@@ -21,7 +22,7 @@ const lifetimes = [
 ]
 
 /** Creates, lists and revokes tokens. */
-export function TokensTab() {
+export default function TokensPage() {
   const connection = useConnection()
   const session = useSession()
   const [from, setFrom] = useState('')
@@ -50,7 +51,7 @@ export function TokensTab() {
     reload()
   }
   return (
-    <Stack gap="md">
+    <Page title="Tokens" description="Create and revoke the access tokens of applications and users.">
       <ErrorAlert error={error} />
       {isFirst ? (
         <FirstToken onMade={onMade} />
@@ -97,7 +98,7 @@ export function TokensTab() {
           </Text>
         </ConfirmDialog>
       )}
-    </Stack>
+    </Page>
   )
 }
 
