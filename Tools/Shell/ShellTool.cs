@@ -80,8 +80,10 @@ internal static class ShellTool
                 var scripts = parsed.GetValue(statements) ?? [];
                 var isInteractive =
                     scripts.Length == 0 && !Console.IsInputRedirected && !Console.IsOutputRedirected && configuration.Output == Console.Out;
+
+                // A buffer speeds up files and pipes. It would hide a terminal, whose width decides how results are printed.
                 var output =
-                    configuration.Output == Console.Out && !isInteractive
+                    configuration.Output == Console.Out && Console.IsOutputRedirected
                         ? new StreamWriter(Console.OpenStandardOutput(), bufferSize: 65_536)
                         : configuration.Output;
                 var level = Enum.Parse<DistDbConsistency>(parsed.GetValue(consistency)!, ignoreCase: true);

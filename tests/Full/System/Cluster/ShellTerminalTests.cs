@@ -80,16 +80,20 @@ public sealed class ShellTerminalTests
             shell.Type("exit" + PseudoTerminal.Enter);
             (await shell.WaitForExitAsync()).Should().Be(0);
         }
+
+        using (var shell = Start(cluster, history, "-c", "SELECT printf('%.53c', 'w') AS wide, 7 AS n"))
+        {
+            await shell.WaitForAsync("one value per line without a prompt", rows => rows.Contains("   n = 7"));
+            (await shell.WaitForExitAsync()).Should().Be(0);
+        }
     }
 
-    private static PseudoTerminal Start(ProcessCluster cluster, string history) =>
+    private static PseudoTerminal Start(ProcessCluster cluster, string history, params string[] arguments) =>
         PseudoTerminal.Start(
             Width,
             Height,
             new Dictionary<string, string> { ["DISTDB_SHELL_HISTORY"] = history },
-            "shell",
-            "--url",
-            AddressOf(cluster)
+            ["shell", "--url", AddressOf(cluster), .. arguments]
         );
 
     // Users write localhost; the node itself reports 127.0.0.1.
