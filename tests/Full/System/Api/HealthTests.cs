@@ -17,7 +17,7 @@ public sealed class HealthTests(GuardedCluster guarded) : IClassFixture<GuardedC
         (await node.GetAsync("/health/ready")).Text.Should().Be("""{"status":"ready","detail":null}""" + "\n");
         (await node.GetAsync("/health/ready?verbose"))
             .Text.Should()
-            .Be("""{"status":"ready","detail":null}""", "clients without a token get no details");
+            .Be("""{"status":"ready","detail":null}""" + "\n", "clients without a token get no details");
         var checks = (await SendAsync(node, HttpMethod.Get, "/health/ready?verbose", null))
             .Json.GetProperty("checks")
             .EnumerateArray()
