@@ -26,6 +26,7 @@ internal sealed partial class ConnectionOptions
             + "finds the others [DISTDB_URL; default: --host and --base-port]",
         HelpName = "url",
         DefaultValueFactory = _ => Environment("DISTDB_URL"),
+        Validators = { CheckUrls },
     };
 
     private readonly Option<string> _host = new("--host")
@@ -156,7 +157,7 @@ internal sealed partial class ConnectionOptions
         }
 
         var scheme = ReadCaPath(parsed) is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps;
-        var addresses = LocationOptionGroup.Split(list).Select(text => HostAndPort().IsMatch(text) ? $"{scheme}://{text}" : text);
+        var addresses = LocationOptionGroup.Split(list).Select(text => WithScheme(text, scheme));
         try
         {
             return NodeAddress.ParseList(string.Join(',', addresses));
@@ -167,10 +168,21 @@ internal sealed partial class ConnectionOptions
         }
     }
 
+    /// <summary>Reports invalid addresses like other usage errors. Their scheme is not known yet, but does not affect that.</summary>
+    private static void CheckUrls(OptionResult result)
+    {
+        foreach (var text in result.Tokens.SelectMany(token => LocationOptionGroup.Split(token.Value)))
+        {
+            _ = Parse(result, WithScheme(text, Uri.UriSchemeHttp), NodeAddress.Parse);
+        }
+    }
+
+    private static string WithScheme(string address, string scheme) => HostAndPort().IsMatch(address) ? $"{scheme}://{address}" : address;
+
     [GeneratedRegex("^[^/]+:[0-9]+(/|$)")]
     private static partial Regex HostAndPort();
 
-    private static T? Parse<T>(ArgumentResult result, string text, Func<string, T> parse)
+    private static T? Parse<T>(SymbolResult result, string text, Func<string, T> parse)
         where T : class
     {
         try
