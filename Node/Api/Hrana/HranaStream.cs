@@ -68,6 +68,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     // Whether the transaction is still lost after a COMMIT or RELEASE of the current request.
     private bool _isLostAtCommit;
+
+    // Whether an earlier response has reported the loss, and no BEGIN has followed. Then every attempt of the request finds it lost.
+    private bool _isLostInAllAttempts = baton.Transaction == SessionState.LossReported;
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
@@ -122,7 +125,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
-        (_commitKey, _isLostAtCommit) = (null, false);
+        (_commitKey, _isLostAtCommit, _isLostInAllAttempts) = (null, false, _session.State == SessionState.LossReported);
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -651,7 +654,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private void Lose(Failure loss, bool isReported)
     {
         DropTransaction();
-        (_loss, _isLostAtCommit) = (loss, false);
+        (_loss, _isLostAtCommit, _isLostInAllAttempts) = (loss, false, false);
         _session.Lose(isReported);
     }
 
@@ -709,14 +712,19 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         HranaRequest request
     )
     {
+        if (_session.IsLost && request.Key is not null && !_isLostInAllAttempts)
+        {
+            // An attempt that still has the transaction refuses this BEGIN. If it succeeded here, the next writes would have two keys.
+            return (null, UnknownOutcome ?? _loss);
+        }
+
+        _isLostInAllAttempts = false;
+
         // For other statements of a lost transaction, this node's state does not matter, so it was not checked yet.
         if (_session.IsLost && await FindRefusalAsync(shape, request) is { } refusal)
         {
             return (null, refusal);
         }
-
-        // In an attempt that has not lost the previous transaction, this BEGIN fails, and the next COMMIT uses the previous key.
-        NoteUnused(_session.IsLost ? _commitKey : null, failure: null, request);
 
         // Also if it fails, because the transaction's COMMIT must then get a tombstone.
         var mayWrite = begin.Mode != TransactionMode.ReadOnly;

@@ -203,7 +203,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [InlineData("after_empty_commit", "BEGIN IMMEDIATE;TEST?;COMMIT?;WRITE?", 0, 1)]
     [InlineData("after_rollback", "BEGIN IMMEDIATE;WRITE?;TEST?;ROLLBACK?;WRITE?", 0, 1)]
     [InlineData("chain_of_savepoints", "SAVEPOINT a;WRITE?;SAVEPOINT b?;TEST?;RELEASE a?;WRITE?", 0, 2)]
-    [InlineData("second_begin", "BEGIN IMMEDIATE;INSERT OR ROLLBACK INTO valid SELECT text FROM input;BEGIN;WRITE;COMMIT", 1, 1)]
+    [InlineData("second_begin", "BEGIN IMMEDIATE;INSERT OR ROLLBACK INTO valid SELECT text FROM input;BEGIN;WRITE;COMMIT", 0, 1)]
     [InlineData("script_before_empty_commit", "script TEST;BEGIN;SELECT 1;COMMIT;WRITE", 0, 1)]
     [InlineData("script_with_empty_commit", "script BEGIN;TEST;COMMIT;WRITE", 0, 1)]
     [InlineData("script_with_rollback", "script TEST;SAVEPOINT a;WRITE;ROLLBACK;WRITE", 0, 1)]
@@ -256,6 +256,39 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         (await stream.SendAsync(request)).ToString().Should().Contain("was skipped in an earlier attempt");
 
         (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+    }
+
+    [Theory]
+    [InlineData("nested_begin", "SELECT 1;BEGIN;WRITE?;COMMIT?;ROLLBACK!")]
+    [InlineData("two_nested_begins", "BEGIN;BEGIN;WRITE?;COMMIT?;ROLLBACK!")]
+    [InlineData("skipped_nested_begin", "SELECT 1;BEGIN!;WRITE?;COMMIT?;ROLLBACK!")]
+    public async Task Retry_does_not_begin_a_transaction_where_the_first_attempt_was_still_in_one(string database, string request)
+    {
+        var stream = await OpenAsync(database);
+        await ExecuteAsync(stream, "BEGIN");
+        stream.Key = "key";
+
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            (await stream.PostAsync(Pipeline(request))).IsOk.Should().BeTrue();
+            (await new HranaClient(stream.Node, database).ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+        }
+    }
+
+    [Fact]
+    public async Task BEGIN_with_a_key_replaces_a_transaction_whose_loss_an_earlier_response_has_reported()
+    {
+        var stream = await OpenAsync("replaced_keyed");
+        await ExecuteAsync(stream, "BEGIN");
+        await stream.PostAsync(Pipeline("WRITE"));
+        (await stream.ExecuteAsync("SELECT 1")).Should().Contain(Ended);
+        stream.Key = "key";
+
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            await stream.PostAsync(Pipeline("BEGIN;WRITE?;COMMIT?"));
+            (await new HranaClient(stream.Node, "replaced_keyed").ExecuteAsync("SELECT count(*) FROM t")).Should().Be("1");
+        }
     }
 
     [Fact]
