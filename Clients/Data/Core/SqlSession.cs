@@ -47,6 +47,9 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
     /// <summary>Whether the client's transaction is lost.</summary>
     public bool IsLost => State is SessionState.Lost or SessionState.LossReported;
 
+    /// <summary>Whether a savepoint has begun the transaction, so that a <c>RELEASE</c> can end it.</summary>
+    public bool HasBegunWithSavepoint => _savepoints is not null;
+
     /// <summary>Whether foreign keys are not enforced for the next statement.</summary>
     public bool WithoutForeignKeys =>
         IsAutocommit ? Settings.HasFlag(SessionSettings.WithoutForeignKeys) : _isTransactionWithoutForeignKeys;

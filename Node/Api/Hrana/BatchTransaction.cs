@@ -15,7 +15,7 @@ internal sealed record BatchTransaction(IReadOnlyList<HranaStatement> Statements
     {
         var chain = Enumerable
             .Range(first, steps.Count - first)
-            .TakeWhile(i => steps[i].Statement.Fault is null && (i == first || IsOk(steps[i].Condition, i - 1)));
+            .TakeWhile(i => steps[i].Statement is { Fault: null, IsTextMissing: false } && (i == first || IsOk(steps[i].Condition, i - 1)));
         if (session.FindWholeTransaction(chain.Select(i => steps[i].Shape)) is not { } count)
         {
             return null;

@@ -128,7 +128,7 @@ internal static class HranaEndpoints
                 throw new RequestRejectedException(NodeAvailability.Stopping);
             }
 
-            var stream = kept ?? new(backend, store, database, request.Access.Token, baton) { UnknownOutcome = unknown };
+            var stream = kept ?? new(backend, store, database, request.Access.Token, baton) { UnknownOutcome = unknown, MayLackTexts = request.Key is not null && baton.Kept is not null };
             using var exchange = new Exchange(context, body, stream, request, seal);
             if (kept is null && baton.Transaction == SessionState.InTransaction)
             {
@@ -274,13 +274,13 @@ internal static class HranaEndpoints
                 return new(
                     HranaJson.ReadSql(item, stream) is { } script
                         ? await stream.ExecuteSequenceAsync(script, request)
-                        : request.Keep(stream.MissingText)
+                        : stream.ReportMissingText(request)
                 );
             case "describe":
             {
                 if (HranaJson.ReadSql(item, stream) is not { } sql)
                 {
-                    return new(request.Keep(stream.MissingText));
+                    return new(stream.ReportMissingText(request));
                 }
 
                 var outcome = await stream.DescribeAsync(sql, request);
@@ -292,7 +292,8 @@ internal static class HranaEndpoints
             case "store_sql":
                 var refusal = stream.StoreSql(
                     HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"),
-                    HranaJson.Text(HranaJson.Member(item, "sql"), "sql")
+                    HranaJson.Text(HranaJson.Member(item, "sql"), "sql"),
+                    hasKey: request.Key is not null
                 );
                 return new(refusal is null ? null : request.Keep(refusal));
             case "close_sql":

@@ -75,7 +75,7 @@ internal static class HranaJson
         var wantRows = Member(element, "want_rows") is not { ValueKind: JsonValueKind.False };
         if (ReadSql(element, stream) is not { } sql)
         {
-            return new(new("", StatementParameters.None), wantRows, stream.MissingText);
+            return new(new("", StatementParameters.None), wantRows) { IsTextMissing = true };
         }
 
         if (positional.Count > 0 && named.Count > 0)

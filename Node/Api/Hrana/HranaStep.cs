@@ -6,7 +6,11 @@ namespace DistDb.Node.Api.Hrana;
 /// <summary>A client's statement.</summary>
 /// <param name="WantRows">Whether to return its rows.</param>
 /// <param name="Fault">What is wrong with its arguments, or null.</param>
-internal sealed record HranaStatement(Statement Statement, bool WantRows, HranaFailure? Fault = null);
+internal sealed record HranaStatement(Statement Statement, bool WantRows, HranaFailure? Fault = null)
+{
+    /// <summary>Whether its stored text is gone together with the transaction; see <see cref="HranaStream.FindSql"/>.</summary>
+    public bool IsTextMissing { get; init; }
+}
 
 /// <summary>A step of a batch.</summary>
 /// <param name="Condition">The condition for executing it; null for always.</param>

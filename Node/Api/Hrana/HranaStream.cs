@@ -50,12 +50,21 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             + "try it again, use a new key."
     );
 
+    private static readonly Failure _textLost = new(
+        FailureCode.OutcomeUnknown,
+        "This request uses a stored SQL text that the node has lost or could not store, but another attempt of the request may have "
+            + "executed it. Send the request again with the same Idempotency-Key, and with \"sql\" instead of \"sql_id\" in its statements."
+    );
+
     private readonly Dictionary<int, string> _stored = [];
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
 
     // Whether the last transaction has seen uncommitted rows. Only that transaction can confirm them, so another node cannot.
     private bool _isTentative = baton.IsTentative;
+
+    // Whether a stored text may begin or end a transaction. An attempt without that text cannot tell where the transaction ends.
+    private bool _storesBoundary = baton.StoresBoundary;
 
     // Why the client's transaction was lost, if it was.
     private Failure _loss = _ended;
@@ -98,6 +107,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// </summary>
     public Failure? UnknownOutcome { get; set; }
 
+    /// <summary>Whether another attempt of the current request may have stored texts that this attempt does not have.</summary>
+    public bool MayLackTexts { get; set; }
+
     /// <summary>The creation of its database. Like a SQLite connection, it never changes to a later database with the same name.</summary>
     private long? AsOf => _asOf ??= backend.Authority.CreationOf(Database.Value);
 
@@ -126,6 +138,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public Baton Suspend()
     {
         (_commitKey, _isLostAtCommit, _isLostInAllAttempts) = (null, false, _session.State == SessionState.LossReported);
+        (MayLackTexts, _storesBoundary) = (false, _stored.Count > 0 && (_storesBoundary || _session.HasBegunWithSavepoint));
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -137,6 +150,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             AsOf = AsOf,
             IsTentative = _isTentative,
+            StoresBoundary = _storesBoundary,
         };
         if (isKept)
         {
@@ -164,7 +178,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     }
 
     /// <summary>Stores a text for later statements.</summary>
-    public HranaFailure? StoreSql(int id, string sql)
+    /// <param name="hasKey">Whether the request has a key. Another attempt may then have room for a text that this one refuses.</param>
+    public HranaFailure? StoreSql(int id, string sql, bool hasKey = false)
     {
         if (UnknownOutcome is not null)
         {
@@ -172,8 +187,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return HranaFailure.Of(UnknownOutcome);
         }
 
-        if (sql.Length > StoredTextLengthMax || !store.StoredChars.TryTake(Token?.Share, sql.Length))
+        CloseSql(id);
+        var fits = sql.Length <= StoredTextLengthMax;
+        _storesBoundary |= fits && StatementSplitter.Split(sql).Any(statement => IsBoundary(new(statement.Text)));
+        if (!fits || !store.StoredChars.TryTake(Token?.Share, sql.Length))
         {
+            MayLackTexts |= fits && hasKey;
             return new(
                 "SQL_STORE_TOO_LARGE",
                 $"The SQL text exceeds the limit of {StoredTextLengthMax} characters, the node's limit for all "
@@ -181,9 +200,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             );
         }
 
-        CloseSql(id);
         if (_stored.Count >= StoredTextsMax)
         {
+            MayLackTexts |= hasKey;
             store.StoredChars.GiveBack(Token?.Share, sql.Length);
             return new("SQL_STORE_TOO_MANY", $"A stream can store at most {StoredTextsMax} SQL texts; remove some with close_sql.");
         }
@@ -200,17 +219,37 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
     }
 
-    /// <summary>Returns a stored text; null if it is gone together with the transaction (<see cref="MissingText"/>).</summary>
+    /// <summary>Returns a stored text; null if it is gone together with the transaction (<see cref="ReportMissingText"/>).</summary>
     /// <exception cref="HranaException">The id is unknown.</exception>
-    public string? FindSql(int id) =>
-        _stored.TryGetValue(id, out var sql) || _session.IsLost || UnknownOutcome is not null
-            ? sql
+    /// <exception cref="RequestRejectedException">The text is gone, and another attempt may have committed it.</exception>
+    public string? FindSql(int id)
+    {
+        if (_stored.TryGetValue(id, out var sql) || UnknownOutcome is not null)
+        {
+            return sql;
+        }
+
+        // Without its text, a statement has a known outcome only inside the baton's transaction; see FindEarlierCommitAsync.
+        var isInBatonTransaction = _session.IsLost && IsOpenInAllAttempts && _commitKey is null && !_storesBoundary;
+        if (MayLackTexts && !isInBatonTransaction)
+        {
+            throw new RequestRejectedException(_textLost);
+        }
+
+        return _session.IsLost
+            ? null
             : throw new HranaException(
                 $"Unknown sql_id {id}. Stored texts are lost if their node stops, or after 30 minutes without a request; store it again."
             );
+    }
 
-    /// <summary>The error for a statement whose stored text is gone.</summary>
-    public HranaFailure MissingText => HranaFailure.Of(UnknownOutcome ?? _loss);
+    /// <summary>Fails a statement whose stored text is gone, and returns its error.</summary>
+    public HranaFailure ReportMissingText(HranaRequest request)
+    {
+        var failure = UnknownOutcome ?? _loss;
+        NoteUnused(key: null, failure, request);
+        return request.Keep(HranaFailure.Of(failure));
+    }
 
     /// <summary>
     /// Finds out whether an earlier attempt of a request has committed the transaction that its baton continues. That commit had the
@@ -247,6 +286,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <exception cref="HranaException">The request has a key, but cannot be repeated safely.</exception>
     public async Task<HranaOutcome> ExecuteAsync(HranaStatement statement, HranaRequest request)
     {
+        if (statement.IsTextMissing)
+        {
+            return ReportMissingText(request);
+        }
+
         if (statement.Fault is { } fault)
         {
             return request.Keep(fault);
@@ -296,6 +340,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <inheritdoc cref="ExecuteAsync(HranaStatement, HranaRequest)" path="/exception"/>
     public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(IReadOnlyList<HranaStep> steps, HranaRequest request)
     {
+        if (MayLackTexts && steps.SkipWhile(step => !IsBoundary(step.Shape)).Any(step => step.Statement.IsTextMissing))
+        {
+            throw new RequestRejectedException(_textLost);
+        }
+
         RepeatableBatch.Require(steps, request);
         var (outcomes, isOpen) = (new List<HranaOutcome>(), IsOpenInAllAttempts);
         while (outcomes.Count < steps.Count)
@@ -437,6 +486,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private bool EndsTransaction(StatementShape statement) =>
         statement.Control is { Verb: TransactionVerb.Commit or TransactionVerb.Rollback }
         || (statement.Control is { Verb: TransactionVerb.Release } release && (_session.IsLost || _session.IsOutermost(release.Name!)));
+
+    /// <summary>Whether a statement may end the transaction, or replace it after its loss.</summary>
+    private bool IsBoundary(StatementShape statement) => statement.Control?.Verb == TransactionVerb.Begin || EndsTransaction(statement);
 
     private void NoteUnused(string? key, Failure? failure, HranaRequest request)
     {

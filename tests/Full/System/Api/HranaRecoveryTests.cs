@@ -291,6 +291,52 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         }
     }
 
+    [Theory]
+    [InlineData("stored_write", "SELECT 1", "WRITE", "STORED")]
+    [InlineData("stored_script", "SELECT 1", "WRITE", "script STORED")]
+    [InlineData("stored_in_batch", "SELECT 1", "WRITE", "BEGIN;STORED?;COMMIT?;ROLLBACK!")]
+    [InlineData("stored_after_commit", "BEGIN", "WRITE", "COMMIT;STORED")]
+    [InlineData("stored_in_later_item", "BEGIN", "WRITE", "ROLLBACK|STORED")]
+    [InlineData("stored_rollback", "BEGIN", "ROLLBACK", "STORED;WRITE")]
+    [InlineData("stored_release", "SAVEPOINT a", "RELEASE a", "STORED;WRITE")]
+    [InlineData("stored_script_with_end", "BEGIN", "ROLLBACK;WRITE", "script STORED")]
+    public async Task Retry_without_its_stored_text_does_not_deny_a_committed_write(
+        string database,
+        string before,
+        string stored,
+        string request
+    )
+    {
+        var stream = await OpenAsync(database);
+        await stream.SendAsync(Store(stored));
+        await stream.ExecuteAsync(before);
+        stream.Key = "key";
+        await stream.PostAsync(Pipeline(request));
+
+        (await stream.PostAsync(Pipeline(request))).Text.Should().Contain("outcome_unknown").And.Contain("the same Idempotency-Key");
+
+        var advised = await stream.PostAsync(Pipeline(request.Replace("STORED", stored)));
+        advised.Text.Should().MatchRegex("\"type\":\"ok\"|id_reused");
+        (await new HranaClient(stream.Node, database).ExecuteAsync("SELECT count(*) FROM t")).Should().Be("1");
+    }
+
+    /// <summary><c>@libsql/client</c> 0.18.0 stores all statements of a transaction, including those for savepoints.</summary>
+    [Fact]
+    public async Task Retry_without_its_stored_text_reports_the_loss_of_its_transaction()
+    {
+        var stream = await OpenAsync("stored_in_transaction");
+        await ExecuteAsync(stream, "BEGIN");
+        await stream.SendAsync(Store("WRITE"));
+        await stream.SendAsync(Store("RELEASE inner_savepoint", id: 2));
+        stream.Key = "key";
+        await stream.PostAsync(Pipeline("STORED;STORED?"));
+
+        (await stream.PostAsync(Pipeline("STORED;STORED?"))).Text.Should().Contain("STREAM_LOST");
+
+        (stream.Key, stream.Baton) = ("other", null);
+        (await stream.PostAsync(Pipeline("STORED"))).Text.Should().Contain("Unknown sql_id", "no attempt on a new stream has that text");
+    }
+
     [Fact]
     public async Task Write_with_a_key_stays_too_large_after_there_is_room()
     {
@@ -485,14 +531,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     public async Task Old_baton_does_not_reach_a_later_transaction()
     {
         var stream = await OpenAsync("later");
-        await stream.SendAsync(
-            new
-            {
-                type = "store_sql",
-                sql_id = 1,
-                sql = "SELECT 1",
-            }
-        );
+        await stream.SendAsync(Store("SELECT 1"));
         await ExecuteAsync(stream, "BEGIN");
         var old = new HranaClient(api.Cluster[2], "later") { Baton = stream.Baton };
         await ExecuteAsync(stream, "COMMIT", "BEGIN", "INSERT INTO t VALUES ('half')");
@@ -592,15 +631,19 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
 
     /// <summary>
     /// Creates batches and scripts, which are separated by "|". A step with "?" runs only if the step before it has succeeded, and one with
-    /// "!" only if it has not. TEST is a query that depends on the table <c>input</c>, and WRITE inserts a row into <c>t</c>.
+    /// "!" only if it has not. TEST is a query that depends on the table <c>input</c>, and WRITE inserts a row into <c>t</c>. STORED is
+    /// the text of <see cref="Store"/>.
     /// </summary>
     private static object[] Pipeline(string text)
     {
-        var items = text.Replace("TEST", "SELECT json(text) FROM input").Replace("WRITE", "INSERT INTO t VALUES (1)").Split('|');
+        var items = Expand(text).Split('|');
         return Array.ConvertAll<string, object>(items, item =>
-            item.Split(' ', 2) is ["script", var sql]
-                ? new { type = "sequence", sql }
-                : new { type = "batch", batch = new { steps = item.Split(';').Select(Step) } }
+            item.Split(' ', 2) switch
+            {
+                ["script", "STORED"] => new { type = "sequence", sql_id = 1 },
+                ["script", var sql] => new { type = "sequence", sql },
+                _ => new { type = "batch", batch = new { steps = item.Split(';').Select(Step) } },
+            }
         );
 
         static object Step(string sql, int position)
@@ -612,9 +655,21 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
                 '!' => new { type = "not", cond = passed },
                 _ => null,
             };
-            return new { stmt = new { sql = sql.TrimEnd('?', '!') }, condition };
+            sql = sql.TrimEnd('?', '!');
+            return new { stmt = sql == "STORED" ? new { sql_id = 1 } : (object)new { sql }, condition };
         }
     }
+
+    private static string Expand(string text) =>
+        text.Replace("TEST", "SELECT json(text) FROM input").Replace("WRITE", "INSERT INTO t VALUES (1)");
+
+    private static object Store(string text, int id = 1) =>
+        new
+        {
+            type = "store_sql",
+            sql_id = id,
+            sql = Expand(text),
+        };
 
     /// <summary>Like <see cref="OpenAsync"/>, with the tables for <see cref="Pipeline"/>.</summary>
     private async Task<HranaClient> OpenWithInputAsync(string database)
