@@ -391,20 +391,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             hasNext = statements.MoveNext();
             if ((await ExecuteAsync(statement, request.At(i) with { HasMore = hasNext })).Failure is { } failure)
             {
-                // Another attempt may get past this statement, so a tombstone must stop it at its next write or commit. A commit checks its
-                // key only if it has writes, so the statements after a transaction that reads or rolls back need tombstones too.
-                var (isOpen, isStopped) = (IsOpenInAllAttempts, IsWrite(statement.Statement.Sql));
-                for (i++; hasNext && request.Key is not null; (i, hasNext) = (i + 1, statements.MoveNext()))
+                if (hasNext && request.Key is not null)
                 {
-                    var shape = new StatementShape(statements.Current.Text);
-                    if (isOpen || !isStopped)
-                    {
-                        Skip(shape, request.At(i), ref isOpen);
-                    }
-
-                    isStopped =
-                        shape.Control?.Verb is not (TransactionVerb.Rollback or TransactionVerb.RollbackTo)
-                        && (isStopped || IsWrite(statements.Current.Text));
+                    SkipRest(new(statement.Statement.Sql), StatementSplitter.Split(sql).Select(s => s.Text).Index().Skip(i + 1), request);
                 }
 
                 return failure;
@@ -412,8 +401,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         }
 
         return null;
-
-        static bool IsWrite(string sql) => WriteSyntax.IsWrite(sql) && !new StatementShape(sql).IsOfSession;
     }
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
@@ -478,6 +465,52 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     {
         NoteUnused(KeyOf(statement, request, isSkipped: true, isOpen), failure: null, request);
         (_mayDiffer, isOpen) = (true, isOpen && !EndsTransaction(statement));
+    }
+
+    /// <summary>
+    /// Skips the rest of a script. Another attempt may get past the failed statement, so a tombstone must stop it at its next write or
+    /// commit. A transaction that only reads or rolls back never checks its key, so it gets no tombstone, and the search continues.
+    /// </summary>
+    private void SkipRest(StatementShape failed, IEnumerable<(int Index, string Sql)> rest, HranaRequest request)
+    {
+        var (isOpen, isStopped) = (IsOpenInAllAttempts, IsWrite(failed));
+
+        // The skipped transaction that contains the current statement.
+        (TransactionControl Begin, string? Key, bool MayWrite)? later = null;
+        foreach (var (index, sql) in rest)
+        {
+            var shape = new StatementShape(sql);
+            var key = isStopped ? null : KeyOf(shape, request.At(index), isSkipped: true, isOpen: false);
+            switch (later, shape.Control)
+            {
+                case var _ when isOpen:
+                    Skip(shape, request.At(index), ref isOpen);
+                    break;
+                case (null, { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint } begin):
+                    later = (begin, key, MayWrite: false);
+                    break;
+                case (null, _):
+                    NoteUnused(key, failure: null, request);
+                    break;
+                case (_, { Verb: TransactionVerb.Rollback }):
+                    later = null;
+                    break;
+                case (_, { Verb: TransactionVerb.Commit }) or ({ Begin.Verb: TransactionVerb.Savepoint }, { Verb: TransactionVerb.Release }):
+                    // After the release of another savepoint, the transaction may continue and still write.
+                    var mayContinue = shape.Control is { Verb: TransactionVerb.Release, Name: var name } && name != later.Value.Begin.Name;
+                    NoteUnused(later.Value.MayWrite || mayContinue ? later.Value.Key : null, failure: null, request);
+                    later = null;
+                    break;
+                case ({ } transaction, _) when shape is { IsOfSession: false, IsRead: false }:
+                    later = transaction with { MayWrite = true };
+                    break;
+            }
+
+            var undoes = shape.Control?.Verb is TransactionVerb.Rollback or TransactionVerb.RollbackTo;
+            isStopped = !undoes && (isStopped || IsWrite(shape));
+        }
+
+        static bool IsWrite(StatementShape statement) => !statement.IsOfSession && WriteSyntax.IsWrite(statement);
     }
 
     /// <summary>

@@ -10,8 +10,11 @@ internal static class WriteSyntax
 {
     /// <summary>Whether the statement is not a query, if it is valid at all.</summary>
     public static bool IsWrite(string sql) =>
-        !sql.StartsWith("SELECT", StringComparison.OrdinalIgnoreCase)
-        && new StatementShape(sql) switch
+        !sql.StartsWith("SELECT", StringComparison.OrdinalIgnoreCase) && IsWrite(new StatementShape(sql));
+
+    /// <inheritdoc cref="IsWrite(string)"/>
+    public static bool IsWrite(StatementShape statement) =>
+        statement switch
         {
             { Pragma: { } pragma } => pragma.Argument is not null
                 && KnownPragmas.UseOf(pragma.Name) is PragmaUse.Stored or PragmaUse.Transaction,

@@ -213,6 +213,8 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [InlineData("savepoint_after_violation", "BEGIN;INSERT INTO child SELECT text FROM input;COMMIT;SAVEPOINT b;WRITE;RELEASE b", 0, 1)]
     [InlineData("lost_savepoint", "SAVEPOINT a;INSERT OR ROLLBACK INTO valid SELECT text FROM input;WRITE;RELEASE a;WRITE", 0, 2)]
     [InlineData("lost_script", "script SAVEPOINT a;INSERT OR ROLLBACK INTO valid SELECT text FROM input;WRITE;RELEASE a", 0, 1)]
+    [InlineData("script_with_inner_release", "script TEST;SAVEPOINT a;SAVEPOINT b;RELEASE b;WRITE;RELEASE a", 0, 1)]
+    [InlineData("script_with_release_in_begin", "script TEST;BEGIN;SAVEPOINT a;RELEASE a;WRITE;COMMIT", 0, 1)]
     [InlineData("script_with_setting", "script TEST;PRAGMA foreign_keys = OFF;WRITE", 0, 1)]
     public async Task Attempt_that_gets_further_or_less_far_than_the_first_changes_nothing(
         string database,
@@ -335,6 +337,21 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
 
         (stream.Key, stream.Baton) = ("other", null);
         (await stream.PostAsync(Pipeline("STORED"))).Text.Should().Contain("Unknown sql_id", "no attempt on a new stream has that text");
+    }
+
+    [Fact]
+    public async Task Failed_script_writes_no_tombstones_for_transactions_that_commit_nothing()
+    {
+        var stream = await OpenWithInputAsync("few_tombstones");
+        var idle = string.Concat(Enumerable.Repeat("BEGIN;TEST;COMMIT;BEGIN;WRITE;ROLLBACK;SAVEPOINT a;TEST;RELEASE a;", 50));
+        var before = await WriteAsync();
+        stream.Key = "key";
+
+        (await stream.PostAsync(Pipeline($"script SELECT json('no JSON');{idle}WRITE"))).Text.Should().Contain("malformed JSON");
+
+        (await WriteAsync() - before).Should().BeLessThan(25, "there is one tombstone, and a few entries for maintenance at most");
+
+        async Task<long> WriteAsync() => (await api.Cluster.Master.ExecAsync("PRAGMA user_version = 1")).Json.GetProperty("index").GetInt64();
     }
 
     [Fact]
