@@ -128,7 +128,12 @@ internal static class HranaEndpoints
                 throw new RequestRejectedException(NodeAvailability.Stopping);
             }
 
-            var stream = kept ?? new(backend, store, database, request.Access.Token, baton) { UnknownOutcome = unknown, MayLackTexts = request.Key is not null && baton.Kept is not null };
+            var stream = kept
+                ?? new(backend, store, database, request.Access.Token, baton)
+                {
+                    UnknownOutcome = unknown,
+                    MayLackTexts = request.MayCommitElsewhere && baton.Kept is not null,
+                };
             using var exchange = new Exchange(context, body, stream, request, seal);
             if (kept is null && baton.Transaction == SessionState.InTransaction)
             {
@@ -219,7 +224,7 @@ internal static class HranaEndpoints
     private static void RejectUnintendedClose(JsonElement batch, HranaStream stream)
     {
         if (
-            !stream.IsAutocommit
+            stream is { IsAutocommit: false, MayBeCommitted: false }
             && !HranaJson
                 .ReadBatch(HranaJson.Member(batch, "batch"), stream)
                 .Exists(step =>
@@ -293,7 +298,7 @@ internal static class HranaEndpoints
                 var refusal = stream.StoreSql(
                     HranaJson.Int(HranaJson.Member(item, "sql_id"), "sql_id"),
                     HranaJson.Text(HranaJson.Member(item, "sql"), "sql"),
-                    hasKey: request.Key is not null
+                    request.MayCommitElsewhere
                 );
                 return new(refusal is null ? null : request.Keep(refusal));
             case "close_sql":

@@ -1,4 +1,5 @@
 using DistDb.Node.Api.Pipeline;
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Replication.Reads;
 
@@ -30,6 +31,9 @@ internal sealed record HranaRequest(
 
     /// <summary>The idempotency key for a write or transaction that begins at the current statement, or null.</summary>
     public string? StatementKey => Key is null ? null : Key + Position;
+
+    /// <summary>Whether another attempt of this request may commit writes.</summary>
+    public bool MayCommitElsewhere => Key is not null && Access.Role >= TokenRole.Write;
 
     /// <summary>How current reads must be.</summary>
     public ReadConsistency Consistency { get; init; } = ReadConsistency.Leased;

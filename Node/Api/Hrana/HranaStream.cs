@@ -53,7 +53,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private static readonly Failure _textLost = new(
         FailureCode.OutcomeUnknown,
         "This request uses a stored SQL text that the node has lost or could not store, but another attempt of the request may have "
-            + "executed it. Send the request again with the same Idempotency-Key, and with \"sql\" instead of \"sql_id\" in its statements."
+            + "executed it. Send the request again with the same Idempotency-Key, and with \"sql\" instead of \"sql_id\" in its "
+            + "statements. Keep all of its items, including store_sql, because a write is recognized by its position."
     );
 
     private readonly Dictionary<int, string> _stored = [];
@@ -65,6 +66,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     // Whether a stored text may begin or end a transaction. An attempt without that text cannot tell where the transaction ends.
     private bool _storesBoundary = baton.StoresBoundary;
+
+    // Whether the current request uses a text that only another attempt may have.
+    private bool _lacksText;
 
     // Why the client's transaction was lost, if it was.
     private Failure _loss = _ended;
@@ -107,6 +111,9 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// </summary>
     public Failure? UnknownOutcome { get; set; }
 
+    /// <summary>Whether another attempt of the current request may have committed the transaction that is lost here.</summary>
+    public bool MayBeCommitted => UnknownOutcome is not null || (_session.IsLost && ReferenceEquals(_loss, _committedEarlier));
+
     /// <summary>Whether another attempt of the current request may have stored texts that this attempt does not have.</summary>
     public bool MayLackTexts { get; set; }
 
@@ -138,7 +145,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     public Baton Suspend()
     {
         (_commitKey, _isLostAtCommit, _isLostInAllAttempts) = (null, false, _session.State == SessionState.LossReported);
-        (MayLackTexts, _storesBoundary) = (false, _stored.Count > 0 && (_storesBoundary || _session.HasBegunWithSavepoint));
+        (MayLackTexts, _lacksText, _storesBoundary) = (false, false, _storesBoundary && _stored.Count > 0);
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -150,7 +157,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         {
             AsOf = AsOf,
             IsTentative = _isTentative,
-            StoresBoundary = _storesBoundary,
+            StoresBoundary = _storesBoundary || (isKept && _session.HasBegunWithSavepoint),
         };
         if (isKept)
         {
@@ -178,8 +185,10 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     }
 
     /// <summary>Stores a text for later statements.</summary>
-    /// <param name="hasKey">Whether the request has a key. Another attempt may then have room for a text that this one refuses.</param>
-    public HranaFailure? StoreSql(int id, string sql, bool hasKey = false)
+    /// <param name="mayCommitElsewhere">
+    /// Whether another attempt may commit writes. It may have room for a text that is refused here.
+    /// </param>
+    public HranaFailure? StoreSql(int id, string sql, bool mayCommitElsewhere = false)
     {
         if (UnknownOutcome is not null)
         {
@@ -192,7 +201,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         _storesBoundary |= fits && StatementSplitter.Split(sql).Any(statement => IsBoundary(new(statement.Text)));
         if (!fits || !store.StoredChars.TryTake(Token?.Share, sql.Length))
         {
-            MayLackTexts |= fits && hasKey;
+            MayLackTexts |= fits && mayCommitElsewhere;
             return new(
                 "SQL_STORE_TOO_LARGE",
                 $"The SQL text exceeds the limit of {StoredTextLengthMax} characters, the node's limit for all "
@@ -202,7 +211,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         if (_stored.Count >= StoredTextsMax)
         {
-            MayLackTexts |= hasKey;
+            MayLackTexts |= mayCommitElsewhere;
             store.StoredChars.GiveBack(Token?.Share, sql.Length);
             return new("SQL_STORE_TOO_MANY", $"A stream can store at most {StoredTextsMax} SQL texts; remove some with close_sql.");
         }
@@ -236,6 +245,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             throw new RequestRejectedException(_textLost);
         }
 
+        _lacksText |= MayLackTexts;
         return _session.IsLost
             ? null
             : throw new HranaException(
@@ -257,12 +267,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// </summary>
     public async Task FindEarlierCommitAsync(HranaRequest request)
     {
-        if (request.Key is null || request.Access.Role < TokenRole.Write)
+        if (!request.MayCommitElsewhere)
         {
             return;
         }
 
-        var result = await WriteTombstoneAsync(request.Key, request);
+        var result = await WriteTombstoneAsync(request.Key!, request);
         if (result is WriteResult.NotDone { Failure: var failure })
         {
             var isCommitted = failure.Code == FailureCode.IdReused;
@@ -298,6 +308,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         var sql = statement.Statement.Sql;
         var (shape, transaction) = (new StatementShape(sql), _transaction);
+        RequireTextsAfter(shape, request);
         var (key, isEnd) = (KeyOf(shape, request), EndsTransaction(shape));
         if (_commitKey is not null && shape.Control is { Verb: TransactionVerb.Savepoint, Name: var name } && _session.IsOutermost(name!))
         {
@@ -315,6 +326,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         _mayDiffer = true;
         if (request.Key is not null && MovesBoundary(failure, shape, transaction))
         {
+            // A BEGIN that has failed here may succeed in another attempt, so the COMMIT of its transaction must get a tombstone.
+            _commitKey = transaction is null ? KeyOf(shape, request, isSkipped: true, isOpen: false) : _commitKey;
             Lose(failure, isReported: true);
         }
 
@@ -340,11 +353,6 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <inheritdoc cref="ExecuteAsync(HranaStatement, HranaRequest)" path="/exception"/>
     public async Task<IReadOnlyList<HranaOutcome>> ExecuteAsync(IReadOnlyList<HranaStep> steps, HranaRequest request)
     {
-        if (MayLackTexts && steps.SkipWhile(step => !IsBoundary(step.Shape)).Any(step => step.Statement.IsTextMissing))
-        {
-            throw new RequestRejectedException(_textLost);
-        }
-
         RepeatableBatch.Require(steps, request);
         var (outcomes, isOpen) = (new List<HranaOutcome>(), IsOpenInAllAttempts);
         while (outcomes.Count < steps.Count)
@@ -463,6 +471,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     /// <param name="isOpen">Whether the transaction is still open in an attempt that executes the statement.</param>
     private void Skip(StatementShape statement, HranaRequest request, ref bool isOpen)
     {
+        RequireTextsAfter(statement, request);
         NoteUnused(KeyOf(statement, request, isSkipped: true, isOpen), failure: null, request);
         (_mayDiffer, isOpen) = (true, isOpen && !EndsTransaction(statement));
     }
@@ -495,7 +504,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 case (_, { Verb: TransactionVerb.Rollback }):
                     later = null;
                     break;
-                case (_, { Verb: TransactionVerb.Commit }) or ({ Begin.Verb: TransactionVerb.Savepoint }, { Verb: TransactionVerb.Release }):
+                case (_, { Verb: TransactionVerb.Commit })
+                or ({ Begin.Verb: TransactionVerb.Savepoint }, { Verb: TransactionVerb.Release }):
                     // After the release of another savepoint, the transaction may continue and still write.
                     var mayContinue = shape.Control is { Verb: TransactionVerb.Release, Name: var name } && name != later.Value.Begin.Name;
                     NoteUnused(later.Value.MayWrite || mayContinue ? later.Value.Key : null, failure: null, request);
@@ -504,6 +514,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 case ({ } transaction, _) when shape is { IsOfSession: false, IsRead: false }:
                     later = transaction with { MayWrite = true };
                     break;
+            }
+
+            if (isStopped && shape.Control?.Verb == TransactionVerb.Commit)
+            {
+                // No later rollback can undo the write at which all attempts stop.
+                return;
             }
 
             var undoes = shape.Control?.Verb is TransactionVerb.Rollback or TransactionVerb.RollbackTo;
@@ -520,12 +536,25 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         statement.Control is { Verb: TransactionVerb.Commit or TransactionVerb.Rollback }
         || (statement.Control is { Verb: TransactionVerb.Release } release && (_session.IsLost || _session.IsOutermost(release.Name!)));
 
-    /// <summary>Whether a statement may end the transaction, or replace it after its loss.</summary>
-    private bool IsBoundary(StatementShape statement) => statement.Control?.Verb == TransactionVerb.Begin || EndsTransaction(statement);
+    /// <summary>Whether a statement ends a transaction that has begun with BEGIN, or replaces it after its loss.</summary>
+    private static bool IsBoundary(StatementShape statement) =>
+        statement.Control?.Verb is TransactionVerb.Begin or TransactionVerb.Commit or TransactionVerb.Rollback;
+
+    /// <summary>
+    /// Stops an attempt that lacks a text at the end of the baton's transaction. It cannot know which of the later statements an attempt
+    /// with all texts executes.
+    /// </summary>
+    private void RequireTextsAfter(StatementShape statement, HranaRequest request)
+    {
+        if (_lacksText && IsBoundary(statement) && (request.HasMore || request.HasLaterItems))
+        {
+            throw new RequestRejectedException(_textLost);
+        }
+    }
 
     private void NoteUnused(string? key, Failure? failure, HranaRequest request)
     {
-        if (request.Key is not null && request.Access.Role >= TokenRole.Write)
+        if (request.MayCommitElsewhere)
         {
             Unused.Add(key, failure);
         }
@@ -797,9 +826,11 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         HranaRequest request
     )
     {
-        if (_session.IsLost && request.Key is not null && !_isLostInAllAttempts)
+        if (_session.IsLost && request.Key is not null && (!_isLostInAllAttempts || _isLostAtCommit))
         {
             // An attempt that still has the transaction refuses this BEGIN. If it succeeded here, the next writes would have two keys.
+            // A node of version 0.5 accepts it, so its key needs a tombstone.
+            NoteUnused(request.StatementKey, failure: null, request);
             return (null, UnknownOutcome ?? _loss);
         }
 

@@ -261,10 +261,11 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Theory]
+    [InlineData("begin_after_setting", "PRAGMA query_only = ON;ROLLBACK;BEGIN IMMEDIATE;WRITE?;COMMIT?")]
     [InlineData("nested_begin", "SELECT 1;BEGIN;WRITE?;COMMIT?;ROLLBACK!")]
     [InlineData("two_nested_begins", "BEGIN;BEGIN;WRITE?;COMMIT?;ROLLBACK!")]
     [InlineData("skipped_nested_begin", "SELECT 1;BEGIN!;WRITE?;COMMIT?;ROLLBACK!")]
-    public async Task Retry_does_not_begin_a_transaction_where_the_first_attempt_was_still_in_one(string database, string request)
+    public async Task Retry_does_not_commit_a_transaction_that_the_first_attempt_could_not_begin(string database, string request)
     {
         var stream = await OpenAsync(database);
         await ExecuteAsync(stream, "BEGIN");
@@ -331,12 +332,46 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         await stream.SendAsync(Store("WRITE"));
         await stream.SendAsync(Store("RELEASE inner_savepoint", id: 2));
         stream.Key = "key";
-        await stream.PostAsync(Pipeline("STORED;STORED?"));
+        object[] request = [Store("RELEASE a", id: 3), .. Pipeline("SAVEPOINT a;STORED?;RELEASE a?;STORED?")];
+        await stream.PostAsync(request);
 
-        (await stream.PostAsync(Pipeline("STORED;STORED?"))).Text.Should().Contain("STREAM_LOST");
+        (await stream.PostAsync(request)).Text.Should().Contain("STREAM_LOST");
 
         (stream.Key, stream.Baton) = ("other", null);
         (await stream.PostAsync(Pipeline("STORED"))).Text.Should().Contain("Unknown sql_id", "no attempt on a new stream has that text");
+    }
+
+    [Theory]
+    [InlineData("refused_chain", "BEGIN", "SELECT 1;STORED?;COMMIT;WRITE")]
+    [InlineData("forgotten_savepoint", "SAVEPOINT a;INSERT INTO child VALUES (2);RELEASE a", "RELEASE a;SAVEPOINT b;BEGIN;WRITE?;COMMIT?")]
+    public async Task Retry_without_its_stream_does_not_commit_what_the_first_attempt_has_refused(
+        string database,
+        string before,
+        string request
+    )
+    {
+        var stream = await OpenWithInputAsync(database);
+        await stream.SendAsync(Store("SAVEPOINT s"));
+        stream.Key = "before";
+        await stream.SendAsync(Pipeline(before)[0]);
+        stream.Key = "key";
+
+        await stream.PostAsync(Pipeline(request));
+        await stream.PostAsync(Pipeline(request));
+
+        (await new HranaClient(stream.Node, database).ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
+    }
+
+    [Fact]
+    public async Task Repeated_RELEASE_that_closes_its_stream_is_not_reported_as_rolled_back()
+    {
+        var stream = await OpenAsync("released_and_closed");
+        await ExecuteAsync(stream, "SAVEPOINT a", "INSERT INTO t VALUES (1)");
+        object[] request = [.. Pipeline("RELEASE a"), new { type = "get_autocommit" }, new { type = "close" }];
+        stream.Key = "key";
+        await stream.PostAsync(request);
+
+        (await stream.PostAsync(request)).Text.Should().Contain("An earlier attempt of this request has committed");
     }
 
     [Fact]
@@ -344,14 +379,15 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     {
         var stream = await OpenWithInputAsync("few_tombstones");
         var idle = string.Concat(Enumerable.Repeat("BEGIN;TEST;COMMIT;BEGIN;WRITE;ROLLBACK;SAVEPOINT a;TEST;RELEASE a;", 50));
+        var busy = string.Concat(Enumerable.Repeat("BEGIN;WRITE;COMMIT;BEGIN;ROLLBACK;", 50));
         var before = await WriteAsync();
         stream.Key = "key";
 
-        (await stream.PostAsync(Pipeline($"script SELECT json('no JSON');{idle}WRITE"))).Text.Should().Contain("malformed JSON");
+        (await stream.PostAsync(Pipeline($"script SELECT json('no JSON');{idle}{busy}"))).Text.Should().Contain("malformed JSON");
 
         (await WriteAsync() - before).Should().BeLessThan(25, "there is one tombstone, and a few entries for maintenance at most");
 
-        async Task<long> WriteAsync() => (await api.Cluster.Master.ExecAsync("PRAGMA user_version = 1")).Json.GetProperty("index").GetInt64();
+        async Task<long> WriteAsync() => (await api.Cluster.Master.ExecAsync("PRAGMA user_version = 1")).Index;
     }
 
     [Fact]
@@ -654,14 +690,12 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     private static object[] Pipeline(string text)
     {
         var items = Expand(text).Split('|');
-        return Array.ConvertAll<string, object>(items, item =>
-            item.Split(' ', 2) switch
+        return Array.ConvertAll<string, object>(items, item => item.Split(' ', 2) switch
             {
                 ["script", "STORED"] => new { type = "sequence", sql_id = 1 },
                 ["script", var sql] => new { type = "sequence", sql },
                 _ => new { type = "batch", batch = new { steps = item.Split(';').Select(Step) } },
-            }
-        );
+            });
 
         static object Step(string sql, int position)
         {
