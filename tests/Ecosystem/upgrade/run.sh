@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Upgrades a cluster under load from an earlier version to this one, node by node: postponed, back again, and completely.
 # Usage: tests/run.sh upgrade [REVISION]
-#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
+#   REVISION  the earlier version; default: the oldest in tests/Fixtures/release-*.commit, which speaks ProtocolVersion.Oldest
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | tail -n 1)
+release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | sed -n 1p)
 revision=${1:-$(cat "$release")}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
