@@ -1,3 +1,6 @@
+using DistDb.Data;
+using DistDb.Data.Core;
+
 namespace DistDb.Tools;
 
 /// <summary>
@@ -7,39 +10,63 @@ namespace DistDb.Tools;
 internal static class ApiAdvice
 {
     /// <summary>
-    /// Phrases of nodes, and their replacements. They are whole phrases, because a single quoted word could also be the name of a database
-    /// or a column. A test checks that the source of the node still contains each phrase.
+    /// For each error code, the advice of nodes and its replacement. A code such as <c>conflict</c> has several causes, each with its own
+    /// advice. Never add <c>constraint</c> or <c>sql_error</c>: their messages contain the user's own text, such as that of RAISE().
+    /// A test checks that the source of the node still contains each phrase.
     /// </summary>
-    public static IReadOnlyList<(string Api, string Tool)> Phrases { get; } =
-    [
-        ("overwrite it by setting \"replace\"", "overwrite it with --replace"),
-        ("a good copy, set \"replace\"", "a good copy, use --replace"),
-        ("\"tokens\" needs a backup of all databases, and \"source\"", "--tokens needs a backup of all databases, and --source"),
-        ("GET /databases lists", "\"distdb shell -c .databases\" lists"),
-        ("GET /activity lists", "\"distdb activity\" lists"),
-        (" in GET /activity)", " in \"distdb activity\")"),
-        ("Check with GET /activity", "Check with \"distdb activity\""),
-        ("(GET /outbox)", "with \"distdb outbox\""),
-        (" (GET /tokens)", ""),
-        ("GET /status", "\"distdb status --json\""),
-        ("set \"timeout_ms\" in the request, CommandTimeout in .NET, or --timeout of the shell", "run this command with --timeout"),
-        ("with \"timeout_ms\", or with \"Command Timeout\" in .NET", "with --timeout"),
-        (" with RETURNING, or omit the \"id\"", " with RETURNING, or read the rows with a separate query"),
-        ("The result of a write with an \"id\" can", "The result of a write can"),
-        ("Send it with command \"query\"", "Run it as a separate query, outside of a transaction that writes"),
-        ("specify the database in \"database\"", "choose the database when you connect"),
-        (" With \"offline\": true, a node keeps changes of rows in its outbox until it reaches a majority.", ""),
-        ("\"name\" must have", "The name must have"),
-        ("\"databases\" cannot be used with", "--database cannot be used with"),
-        ("\"databases\" must contain", "--database must give"),
-        (" in \"databases\" is not a valid", " is not a valid"),
-        ("\"expires_in_s\" must be", "--expires must be"),
-        ("\"keep\" must be", "--database must be"),
-        ("\"address\" must be", "--to must be"),
-        ("\"address\" can have", "--to can have"),
-    ];
+    public static IReadOnlyDictionary<string, (string Api, string Tool)[]> ByCode { get; } =
+        new Dictionary<string, (string Api, string Tool)[]>
+        {
+            [ErrorCodes.BadRequest] =
+            [
+                ("\"tokens\" needs a backup of all databases, and \"source\"", "--tokens needs a backup of all databases, and --source"),
+                ("\"name\" must have", "The name must have"),
+                ("\"databases\" cannot be used with", "--database cannot be used with"),
+                ("\"databases\" must contain", "--database must give"),
+                (" in \"databases\" is not a valid", " is not a valid"),
+                ("\"expires_in_s\" must be", "--expires must be"),
+                ("\"keep\" must be", "--database must be"),
+                ("\"address\" must be", "--to must be"),
+                ("\"address\" can have", "--to can have"),
+            ],
+            [ErrorCodes.Conflict] =
+            [
+                ("overwrite it by setting \"replace\"", "overwrite it with --replace"),
+                ("GET /activity lists", "\"distdb activity\" lists"),
+                ("(GET /outbox)", "with \"distdb outbox\""),
+                ("GET /status", "\"distdb status --json\""),
+            ],
+            [ErrorCodes.Forbidden] =
+            [
+                ("Send it with command \"query\"", "Run it as a separate query, outside of a transaction that writes"),
+                ("specify the database in \"database\"", "choose the database when you connect"),
+            ],
+            [ErrorCodes.NoQuorum] =
+            [
+                ("GET /status", "\"distdb status --json\""),
+                (" With \"offline\": true, a node keeps changes of rows in its outbox until it reaches a majority.", ""),
+            ],
+            [ErrorCodes.NoSuchActivity] = [("GET /activity lists", "\"distdb activity\" lists")],
+            [ErrorCodes.NoSuchDatabase] = [("GET /databases lists", "\"distdb shell -c .databases\" lists")],
+            [ErrorCodes.NoSuchToken] = [(" (GET /tokens)", "")],
+            [ErrorCodes.NotReady] = [("Check with GET /activity", "Check with \"distdb activity\"")],
+            [ErrorCodes.Repairing] = [("a good copy, set \"replace\"", "a good copy, use --replace")],
+            [ErrorCodes.Timeout] =
+            [
+                (" in GET /activity)", " in \"distdb activity\")"),
+                ("set \"timeout_ms\" in the request, CommandTimeout in .NET, or --timeout of the shell", "run this command with --timeout"),
+                ("with \"timeout_ms\", or with \"Command Timeout\" in .NET", "with --timeout"),
+            ],
+            [ErrorCodes.TooLarge] =
+            [
+                (" with RETURNING, or omit the \"id\"", " with RETURNING, or read the rows with a separate query"),
+                ("The result of a write with an \"id\" can", "The result of a write can"),
+            ],
+        };
 
-    /// <summary>Returns an error message in which the advice names commands and their options.</summary>
-    public static string ForTools(string message) =>
-        Phrases.Aggregate(message, (text, phrase) => text.Replace(phrase.Api, phrase.Tool, StringComparison.Ordinal));
+    /// <summary>Returns the message of an error. If a node reported the error, its advice names commands and their options.</summary>
+    public static string ForTools(Exception error) =>
+        ((error as NodeFailure)?.Code ?? (error as DistDbException)?.Code) is { } code && ByCode.TryGetValue(code, out var phrases)
+            ? phrases.Aggregate(error.Message, (text, phrase) => text.Replace(phrase.Api, phrase.Tool, StringComparison.Ordinal))
+            : error.Message;
 }

@@ -45,11 +45,12 @@ internal static class ToolRunner
                 }
                 catch (NodeFailure e)
                 {
-                    return Fail(parsed, e.Message, e.UnreachableReason is null ? ExitCode.Failure : ExitCode.Unreachable);
+                    return Fail(parsed, ApiAdvice.ForTools(e), e.UnreachableReason is null ? ExitCode.Failure : ExitCode.Unreachable);
                 }
                 catch (DistDbException e)
                 {
-                    return Fail(parsed, e.Message, e.Code == DistDbException.Unreachable ? ExitCode.Unreachable : ExitCode.Failure);
+                    var exitCode = e.Code == DistDbException.Unreachable ? ExitCode.Unreachable : ExitCode.Failure;
+                    return Fail(parsed, ApiAdvice.ForTools(e), exitCode);
                 }
                 catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
                 {
@@ -134,7 +135,7 @@ internal static class ToolRunner
 
     private static int Fail(ParseResult parsed, string message, int exitCode)
     {
-        parsed.InvocationConfiguration.Error.WriteLine($"distdb: {ApiAdvice.ForTools(message)}");
+        parsed.InvocationConfiguration.Error.WriteLine($"distdb: {message}");
         return exitCode;
     }
 }

@@ -18,7 +18,7 @@ namespace DistDb.Node.Backups;
 internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyList<string> archives, BackupKeys? keys, string workFolder)
 {
     /// <summary>The valid values of <c>--timeline</c>, for errors.</summary>
-    public const string Rule = "Use the eight hexadecimal digits in the name of a backup, or the whole id from GET /status.";
+    public const string Rule = "Use the eight hexadecimal digits in the name of a backup, or the whole id from \"distdb status --json\".";
 
     private Timeline? _chosen;
 

@@ -178,7 +178,7 @@ internal static class BackupTool
         catch (NodeFailure e) when (e.Code is ErrorCodes.NotReady or ErrorCodes.NoQuorum && consistency != "local")
         {
             throw new ToolException(
-                $"{e.Message} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",
+                $"{ApiAdvice.ForTools(e)} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",
                 ExitCode.Failure
             );
         }

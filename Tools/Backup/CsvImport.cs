@@ -199,8 +199,8 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         catch (DistDbException e)
         {
             throw new ToolException(
-                $"{failure.Message.TrimEnd('.')}. The temporary table {Draft} could not be dropped either "
-                    + $"({e.Message.TrimEnd('.')}); drop it when the cluster is available.",
+                $"{ApiAdvice.ForTools(failure).TrimEnd('.')}. The temporary table {Draft} could not be dropped either "
+                    + $"({ApiAdvice.ForTools(e).TrimEnd('.')}); drop it when the cluster is available.",
                 ExitCode.Failure
             );
         }
@@ -293,7 +293,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         {
             // The provider's advice names the rows that it has written, but those are only in the temporary table.
             e.Advice = "No rows were imported.";
-            throw new ToolException(e.Message, ExitCode.Failure);
+            throw new ToolException(ApiAdvice.ForTools(e), ExitCode.Failure);
         }
 
         ValueTask<bool> ReadAsync(List<SqlValue> values, CancellationToken _)

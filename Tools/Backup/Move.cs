@@ -150,7 +150,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         var reason =
             failure is null ? ""
             : failure is OperationCanceledException ? "Interrupted. "
-            : $"{failure.Message.TrimEnd('.')}. ";
+            : $"{ApiAdvice.ForTools(failure).TrimEnd('.')}. ";
         var isUndone = false;
         try
         {
@@ -175,8 +175,8 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             throw new ToolException(
                 isUndone
                     ? $"{reason}The move of \"{Name}\" was undone. The target may still have a copy, which the next run removes."
-                    : $"{reason}{e.Message.TrimEnd('.')}. The move of \"{Name}\" is unfinished, and its clients may have to wait; run the "
-                        + "command again.",
+                    : $"{reason}{ApiAdvice.ForTools(e).TrimEnd('.')}. The move of \"{Name}\" is unfinished, and its clients may have "
+                        + "to wait; run the command again.",
                 ExitCode.Failure
             );
         }

@@ -110,7 +110,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             }
             catch (NodeFailure e) when (count > 1 && !e.IsRetryable && e.Code != ErrorCodes.Unauthorized)
             {
-                await FailAsync(name, ApiAdvice.ForTools(e.Message));
+                await FailAsync(name, ApiAdvice.ForTools(e));
             }
         }
 

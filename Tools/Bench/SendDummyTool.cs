@@ -149,7 +149,8 @@ internal static class SendDummyTool
         catch (NodeFailure e)
         {
             throw new ToolException(
-                $"The table users could not be created; this requires the master (node {master.Id}): {e.Message.TrimEnd('.')}.",
+                $"The table users could not be created; this requires the master (node {master.Id}): "
+                    + $"{ApiAdvice.ForTools(e).TrimEnd('.')}.",
                 ExitCode.Failure
             );
         }

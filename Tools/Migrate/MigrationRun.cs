@@ -161,7 +161,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
             state.IsDropped = await databases.IsDroppedAsync(state.Name, e, cancellation);
             if (!state.IsDropped)
             {
-                Fail(state, $"Its migrations cannot be {(BaselineNumber is null ? "read" : "recorded")}: {e.Message}", e);
+                Fail(state, $"Its migrations cannot be {(BaselineNumber is null ? "read" : "recorded")}: {ApiAdvice.ForTools(e)}", e);
             }
         }
     }
@@ -213,7 +213,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
 
     private void Fail(DatabaseState state, string error, DistDbException? cause = null)
     {
-        state.Error = ApiAdvice.ForTools(error);
+        state.Error = error;
         if ((mode == MigrationMode.Apply && !KeepsGoing) || (cause is not null && MatchingDatabases.AffectsAll(cause)))
         {
             _isStopped = true;

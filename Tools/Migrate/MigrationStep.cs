@@ -16,12 +16,12 @@ internal sealed record MigrationStep(MigrationFile File, MigrationStatement Stat
     public static MigrationException Explain(DistDbException failure, List<MigrationStep> steps) =>
         failure.Statement is { } index && index < steps.Count
             ? steps[index].Explain(failure)
-            : new($"{steps[0].File.Record.Name}: {failure.Message}", failure);
+            : new($"{steps[0].File.Record.Name}: {ApiAdvice.ForTools(failure)}", failure);
 
     /// <summary>Adds the place of this step to its error.</summary>
     public MigrationException Explain(DistDbException failure)
     {
         failure.Advice ??= NameCheck.FindAdvice(failure, Statement.Text);
-        return new($"{Place}: {failure.Message}", failure);
+        return new($"{Place}: {ApiAdvice.ForTools(failure)}", failure);
     }
 }

@@ -128,7 +128,7 @@ internal sealed class MigrationTransaction
         }
         catch (DistDbException e)
         {
-            throw new MigrationException($"{file.Record.Name}: {e.Message}", e);
+            throw new MigrationException($"{file.Record.Name}: {ApiAdvice.ForTools(e)}", e);
         }
     }
 }

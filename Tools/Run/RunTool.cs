@@ -181,9 +181,7 @@ internal sealed class RunTool
             }
             catch (NodeFailure e) when (e.IsRetryable && Stopwatch.GetElapsedTime(started) < settings.Timeout)
             {
-                await (
-                    isFirst ? error.WriteLineAsync($"distdb: Waiting for the cluster. {ApiAdvice.ForTools(e.Message)}") : Task.CompletedTask
-                );
+                await (isFirst ? error.WriteLineAsync($"distdb: Waiting for the cluster. {ApiAdvice.ForTools(e)}") : Task.CompletedTask);
                 await Task.Delay(_retryPause, cancellation);
             }
         }

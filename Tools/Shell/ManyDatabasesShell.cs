@@ -78,7 +78,7 @@ internal sealed class ManyDatabasesShell(
             var (result, failure) = await read;
             if (failure is not null)
             {
-                failures.Add((name, ApiAdvice.ForTools(failure.Message)));
+                failures.Add((name, ApiAdvice.ForTools(failure)));
                 if (MatchingDatabases.AffectsAll(failure))
                 {
                     failures.AddRange(names.Skip(next).Select(rest => (rest, "Not read, because of the error above.")));

@@ -107,7 +107,7 @@ internal sealed class ShellCommands
         catch (Exception e) when (e is ToolException or Data.DistDbException)
         {
             // Some commands run a command-line tool. Its failure ends the command, not the shell.
-            throw new ShellException(e.Message);
+            throw new ShellException(ApiAdvice.ForTools(e));
         }
     }
 

@@ -181,7 +181,7 @@ internal sealed class ShellRunner
         }
         catch (Exception e) when (e is ShellException or NodeFailure { UnreachableReason: null })
         {
-            Fail(e.Message);
+            Fail(ApiAdvice.ForTools(e));
         }
         catch (NodeFailure e)
         {
@@ -193,7 +193,7 @@ internal sealed class ShellRunner
         }
     }
 
-    private void Fail(string message) => _errorConsole.Line($"Error: {ApiAdvice.ForTools(message)}", new(Color.Red));
+    private void Fail(string message) => _errorConsole.Line($"Error: {message}", new(Color.Red));
 
     private async Task RunScriptAsync(TextReader reader, string name, CancellationToken cancellation)
     {
@@ -205,7 +205,7 @@ internal sealed class ShellRunner
             }
             catch (NodeFailure e) when (e.UnreachableReason is null)
             {
-                throw new ShellException($"{name}:{group[0].Line}: {e.Message}") { IsPlaced = true };
+                throw new ShellException($"{name}:{group[0].Line}: {ApiAdvice.ForTools(e)}") { IsPlaced = true };
             }
             catch (ShellException e) when (!e.IsPlaced)
             {

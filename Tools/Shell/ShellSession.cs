@@ -249,7 +249,8 @@ internal sealed class ShellSession : IAsyncDisposable
         }
         catch (DistDbException e)
         {
-            throw new ShellException(e.Message.EndsWith('.') ? e.Message : $"{e.Message}.", inner: e);
+            var message = ApiAdvice.ForTools(e);
+            throw new ShellException(message.EndsWith('.') ? message : $"{message}.", inner: e);
         }
         finally
         {

@@ -15,7 +15,9 @@ internal static class ErrorCodes
     public const string Moved = "moved";
     public const string Moving = "moving";
     public const string NoQuorum = "no_quorum";
+    public const string NoSuchActivity = "no_such_activity";
     public const string NoSuchDatabase = "no_such_database";
+    public const string NoSuchToken = "no_such_token";
     public const string NoSuchTransaction = "no_such_transaction";
     public const string NotFound = "not_found";
     public const string NotMaster = "not_master";

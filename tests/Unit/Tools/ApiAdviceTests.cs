@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using DistDb.Data;
 using DistDb.Tests.Support;
 using DistDb.Tools;
 
@@ -16,13 +17,20 @@ public sealed partial class ApiAdviceTests
             .SelectMany(folder => Directory.GetFiles(folder, "*.cs", SearchOption.AllDirectories));
         var source = Concatenation().Replace(string.Concat(files.Select(File.ReadAllText)), "").Replace("\\\"", "\"");
 
-        ApiAdvice.Phrases.Where(phrase => !source.Contains(phrase.Api.Trim(), StringComparison.Ordinal)).Should().BeEmpty();
+        var phrases = ApiAdvice.ByCode.Values.SelectMany(advice => advice);
+        phrases.Where(phrase => !source.Contains(phrase.Api.Trim(), StringComparison.Ordinal)).Should().BeEmpty();
     }
 
     [Fact]
     public void A_database_with_the_name_of_a_field_keeps_its_name() =>
         ApiAdvice
-            .ForTools("The database \"replace\" is not empty; overwrite it by setting \"replace\".")
+            .ForTools(
+                new NodeFailure(
+                    new("http://localhost"),
+                    "conflict",
+                    "The database \"replace\" is not empty; overwrite it by setting \"replace\"."
+                )
+            )
             .Should()
             .Be("The database \"replace\" is not empty; overwrite it with --replace.");
 

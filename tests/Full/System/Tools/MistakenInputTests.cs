@@ -40,6 +40,8 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
     [InlineData("import main FILE", "overwrite it with --replace.")]
     [InlineData("shell --database chinok -c .tables", "\"distdb shell -c .databases\" lists")]
     [InlineData("shell app.db -c .tables", "\"distdb shell -c .databases\" lists")]
+    [InlineData("shell -c ATTACH(1)AS[a]", "choose the database when you connect")]
+    [InlineData("token revoke nobody", "\"distdb token list\".")]
     [InlineData("compact chinok", "\"distdb shell -c .databases\" lists")]
     [InlineData("activity --cancel 0-1", "\"distdb activity\" lists")]
     [InlineData("token create shop --role admin --database main", "--database cannot be used")]
@@ -78,6 +80,17 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
         );
 
         result.Output.Should().Be("n\r\n7\r\n", result.Error);
+    }
+
+    [Fact]
+    public async Task The_message_of_a_trigger_is_printed_unchanged()
+    {
+        const string Message = "\"address\" must be set; see GET /status.";
+        await _shops.CreateAsync("a");
+        await _shops.ExecuteAsync("a", "CREATE TABLE t (address)");
+        await _shops.ExecuteAsync("a", $"CREATE TRIGGER required BEFORE INSERT ON t BEGIN SELECT RAISE(ABORT, '{Message}'); END");
+
+        (await _shops.ShellAsync(Failure, _shops["a"], "-c", "INSERT INTO t VALUES (NULL)")).Should().Contain(Message);
     }
 
     [Fact]
