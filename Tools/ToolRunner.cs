@@ -16,7 +16,10 @@ internal static class ToolRunner
         configuration ??= new();
         ToolHelp.AddTo(root);
         var parsed = root.Parse(Normalize(root, arguments));
-        return parsed.Action is ParseErrorAction ? Task.FromResult(ExplainUsage(parsed, configuration)) : parsed.InvokeAsync(configuration);
+        var runsCommand = parsed.Action == parsed.CommandResult.Command.Action;
+        return parsed.Action is ParseErrorAction || (runsCommand && FindUnknownOption(parsed) is not null)
+            ? Task.FromResult(ExplainUsage(parsed, configuration))
+            : parsed.InvokeAsync(configuration);
     }
 
     /// <summary>Sets the action of a command.</summary>
@@ -78,6 +81,23 @@ internal static class ToolRunner
             var others => others,
         };
 
+    /// <summary>
+    /// Returns the first word before <c>--</c> that looks like an option but is not one, or null. The parser does not report such a word
+    /// if it can use the word as the value of a positional argument.
+    /// </summary>
+    private static string? FindUnknownOption(ParseResult parsed)
+    {
+        var command = parsed.CommandResult.Command;
+        var values = command.Arguments.SelectMany(argument => parsed.GetResult(argument)?.Tokens ?? []).Select(token => token.Value);
+
+        // In "distdb run dotnet App.dll --urls ...", the options after the first word belong to the other program.
+        string[] words = command.TreatUnmatchedTokensAsErrors ? [.. values, .. parsed.UnmatchedTokens] : [.. values.Take(1)];
+        return parsed
+            .Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
+            .FirstOrDefault(token => token is { Type: TokenType.Argument, Value: ['-', < '0' or > '9', ..] } && words.Contains(token.Value))
+            ?.Value.Split('=')[0];
+    }
+
     private static int ExplainUsage(ParseResult parsed, InvocationConfiguration configuration)
     {
         var command = parsed.CommandResult.Command;
@@ -85,6 +105,10 @@ internal static class ToolRunner
         {
             // The parser reports three errors for this, the first of which says that no command was given.
             configuration.Error.WriteLine($"distdb: unknown command or option \"{word}\".{Suggest(command, word)}");
+        }
+        else if (FindUnknownOption(parsed) is { } option)
+        {
+            configuration.Error.WriteLine($"distdb: The option \"{option}\" is unknown.{Suggest(command, option)}");
         }
         else
         {
@@ -106,11 +130,7 @@ internal static class ToolRunner
                 )
             )
             {
-                var unknown = parsed.Tokens.FirstOrDefault(token =>
-                    token is { Type: TokenType.Argument, Value: ['-', '-', ..] }
-                    && error.Message.Contains($"'{token.Value}'", StringComparison.Ordinal)
-                );
-                configuration.Error.WriteLine($"distdb: {error.Message}{(unknown is null ? "" : Suggest(command, unknown.Value))}");
+                configuration.Error.WriteLine($"distdb: {error.Message}");
             }
         }
 

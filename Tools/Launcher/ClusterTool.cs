@@ -93,12 +93,11 @@ internal static class ClusterTool
         }
     }
 
-    /// <summary>Checks that the command's words all follow <c>--</c>. The parser also puts unknown options and arguments there.</summary>
+    /// <summary>Checks that the command's words all follow <c>--</c>. The parser also puts surplus arguments there.</summary>
     private static string[] ReadCommand(ParseResult parsed, string[] words)
     {
         var fromDashes = parsed.Tokens.SkipWhile(token => token.Type != TokenType.DoubleDash).Count();
-        return words.Length > Math.Max(0, fromDashes - 1)
-                ? throw WrongUsage($"Unknown {(words[0].StartsWith('-') ? "option" : "argument")} {words[0]}.")
+        return words.Length > Math.Max(0, fromDashes - 1) ? throw WrongUsage($"Unknown argument {words[0]}.")
             : fromDashes > 0 && words.Length == 0 ? throw WrongUsage("The command after -- is missing.")
             : words;
     }

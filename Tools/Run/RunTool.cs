@@ -69,6 +69,7 @@ internal sealed class RunTool
             tool._keywords,
             tool._extract,
         };
+        command.TreatUnmatchedTokensAsErrors = false;
         tool._connection.AddWithoutFormatTo(command);
         command.SetTool(tool.RunAsync);
         return command;
@@ -90,8 +91,6 @@ internal sealed class RunTool
                     var routes = await CreateRoutesAsync(parsed, cancellation);
                     cancellation.ThrowIfCancellationRequested();
                     return await HookedProgram.RunAsync(new ProcessStartInfo(path, arguments), routes, console.Error);
-                case (_, [['-', ..] option, ..]):
-                    throw WrongUsage($"The option \"{option}\" is unknown.");
                 default:
                     throw WrongUsage("Name either a program after --, or a folder with --extract.");
             }

@@ -56,12 +56,7 @@ internal static class ShellTool
         command.Validators.Add(result =>
         {
             var (argument, hasOption) = (result.GetValue(name), result.GetResult(database) is { Implicit: false });
-            if (argument is ['-', ..])
-            {
-                // The parser takes an unknown option for the argument, but no database's name begins with a hyphen.
-                result.AddError($"Unrecognized command or argument '{argument}'.");
-            }
-            else if (argument is not null && hasOption)
+            if (argument is not null && hasOption)
             {
                 result.AddError($"'{argument}' and --database both name a database; use only one of them. To run SQL, use -c.");
             }

@@ -45,6 +45,12 @@ public sealed class HelpTests
     [InlineData("status --jsno", "--json")]
     [InlineData("shell --jsno", "--json")]
     [InlineData("shell --databse shop", "--database")]
+    [InlineData("shell --databse=shop", "--database")]
+    [InlineData("compact --jsno", "--json")]
+    [InlineData("import --replcae shop shop.db", "--replace")]
+    [InlineData("init db3.example.org --ad", "--add")]
+    [InlineData("cluster 2 --frsh", "--fresh")]
+    [InlineData("run --fiel app.db -- true", "--file")]
     [InlineData("frobnicate", null)]
     public async Task A_typo_gets_the_nearest_name_as_a_suggestion(string typed, string? nearest)
     {
@@ -54,6 +60,13 @@ public sealed class HelpTests
         result.Error.Should().Match(error => error.Contains("Did you mean") == (nearest != null));
         result.Error.Should().Contain(nearest is null ? typed : $"Did you mean \"{nearest}\"?");
     }
+
+    [Theory]
+    [InlineData("run no-such-program --urls", "was not found")]
+    [InlineData("init -- --a/b", "not a valid host")]
+    [InlineData("init db0.example.org --backup-to --a", "absolute path")]
+    public async Task A_value_may_look_like_an_option(string typed, string error) =>
+        (await FakeCluster.RunToolAsync(typed.Split(' '))).Error.Should().Contain(error);
 
     [Fact]
     public async Task Connection_options_have_their_own_group()

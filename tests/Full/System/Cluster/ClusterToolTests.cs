@@ -293,7 +293,7 @@ public sealed class ClusterToolTests : IDisposable
     [InlineData("--base-port", "1", "--base-port")]
     [InlineData("too high for 2 ports", "1", "--base-port", "65535")]
     [InlineData("--data requires a folder", "1", "--data", "")]
-    [InlineData("Unknown option --colour", "1", "--colour")]
+    [InlineData("\"--colour\" is unknown", "1", "--colour")]
     [InlineData("after -- is missing", "1", "--")]
     public async Task Invalid_arguments_are_explained(string reason, params string[] arguments)
     {
