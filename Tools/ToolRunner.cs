@@ -71,15 +71,24 @@ internal static class ToolRunner
             }
         );
 
-    /// <summary>Accepts the forms that users know from other programs: <c>distdb help [command]</c> and <c>distdb version</c>.</summary>
-    private static string[] Normalize(Command root, IReadOnlyList<string> arguments) =>
-        arguments.ToArray() switch
+    /// <summary>Accepts forms that users know from other programs: <c>help [command]</c>, <c>token help</c> and <c>version</c>.</summary>
+    private static string[] Normalize(Command root, IReadOnlyList<string> arguments)
+    {
+        return arguments.ToArray() switch
         {
-            // With --help, the parser would ignore an unknown command, and show the general help instead of an error.
-            ["help", .. var command] => root.Parse(command).UnmatchedTokens.Count > 0 ? command : [.. command, "--help"],
+            ["help", .. var command] => HelpFor(command),
+
+            // After a command without subcommands, "help" is an argument, such as the name of a database.
+            [var group, "help", .. var command] when IsGroup(group) => HelpFor([group, .. command]),
             ["version" or "-v" or "-V"] => ["--version"],
             var others => others,
         };
+
+        bool IsGroup(string name) => root.Subcommands.Any(command => command.Name == name && command.Subcommands.Count > 0);
+
+        // With --help, the parser would ignore an unknown command, and show the general help instead of an error.
+        string[] HelpFor(string[] command) => root.Parse(command).UnmatchedTokens.Count > 0 ? command : [.. command, "--help"];
+    }
 
     /// <summary>
     /// Returns the first word before <c>--</c> that looks like an option but is not one, or null. The parser does not report such a word

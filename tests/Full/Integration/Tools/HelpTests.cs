@@ -25,6 +25,8 @@ public sealed class HelpTests
     [InlineData("help", "--help")]
     [InlineData("help shell", "shell --help")]
     [InlineData("help token create", "token create --help")]
+    [InlineData("token help", "token --help")]
+    [InlineData("token help create", "token create --help")]
     [InlineData("version", "--version")]
     [InlineData("-v", "--version")]
     public async Task The_forms_of_other_programs_are_accepted(string typed, string meant)
