@@ -56,7 +56,11 @@ internal static class ShellTool
         command.Validators.Add(result =>
         {
             var (argument, hasOption) = (result.GetValue(name), result.GetResult(database) is { Implicit: false });
-            if (argument is not null && hasOption)
+            if (argument is not null && (argument.StartsWith('.') || argument.Any(char.IsWhiteSpace)))
+            {
+                result.AddError($"'{argument}' is not a database name. Nothing was run; to run SQL or a command such as .tables, use -c.");
+            }
+            else if (argument is not null && hasOption)
             {
                 result.AddError($"'{argument}' and --database both name a database; use only one of them. To run SQL, use -c.");
             }

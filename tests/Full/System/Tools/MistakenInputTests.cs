@@ -93,6 +93,12 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
         (await _shops.ShellAsync(Failure, _shops["a"], "-c", "INSERT INTO t VALUES (NULL)")).Should().Contain(Message);
     }
 
+    [Theory]
+    [InlineData("select 1")]
+    [InlineData(".tables")]
+    public async Task The_shell_does_not_take_sql_for_a_database(string sql) =>
+        (await _shops.ShellAsync(WrongUsage, sql)).Should().Contain("use -c");
+
     [Fact]
     public async Task An_address_with_the_path_of_a_database_does_not_lead_to_main()
     {
