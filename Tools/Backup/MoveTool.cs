@@ -63,7 +63,11 @@ internal static class MoveTool
         command.SetTool(
             async (parsed, cancellation) =>
             {
-                var (settings, console, targets) = (connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(to) ?? []);
+                var (settings, console) = (connection.Read(parsed), parsed.InvocationConfiguration);
+                var trust = ConnectionOptions.ReadTrust(parsed.GetValue(ca)) ?? settings.Trust;
+                var usesTls = trust is not null || settings.Urls is [{ Scheme: "https" }, ..];
+                var targets = ConnectionOptions.ReadUrls(parsed.GetValue(to), usesTls);
+                var advertised = ConnectionOptions.ReadUrls(parsed.GetValue(address), usesTls: targets is [{ Scheme: "https" }, ..]);
                 if (
                     (
                         targets.Length > 0,
@@ -85,11 +89,11 @@ internal static class MoveTool
                 {
                     Urls = targets,
                     Token = ConnectionOptions.ReadToken(parsed.GetValue(tokenFile), TokenVariable),
-                    Trust = ConnectionOptions.ReadTrust(parsed.GetValue(ca)) ?? settings.Trust,
+                    Trust = trust,
                 };
                 using var source = await MoveSide.OpenAsync(parsed.GetValue(database)!, settings, cancellation);
                 var move = new Move(source, target, parsed.GetValue(downgrade), console.Error);
-                var forwarding = string.Join<Uri>(',', parsed.GetValue(address) is [_, ..] given ? given : targets);
+                var forwarding = string.Join<Uri>(',', advertised.Length > 0 ? advertised : targets);
                 var state = await (
                     parsed.GetValue(forget) ? move.ForgetAsync(cancellation)
                     : parsed.GetValue(takeBack) ? move.TakeBackAsync(parsed.GetValue(force), cancellation)
@@ -108,12 +112,11 @@ internal static class MoveTool
         return command;
     }
 
-    private static Option<Uri[]> Addresses(string name, string description) =>
+    private static Option<string?> Addresses(string name, string description) =>
         new(name)
         {
             Description = description,
             HelpName = "url",
-            Arity = ArgumentArity.ExactlyOne,
-            CustomParser = result => ConnectionOptions.ParseUrls(result, result.Tokens[0].Value),
+            Validators = { ConnectionOptions.CheckUrls },
         };
 }

@@ -19,6 +19,8 @@ internal sealed partial class ConnectionOptions
     /// <summary>Highest valid port number.</summary>
     private const int PortMax = 65_535;
 
+    private const int DefaultPort = 8080;
+
     private readonly Option<string?> _url = new("--url")
     {
         Description =
@@ -40,7 +42,7 @@ internal sealed partial class ConnectionOptions
         "--base-port",
         "Port of node 0, if --url is not given [DISTDB_BASE_PORT]",
         "port",
-        8080,
+        DefaultPort,
         1,
         PortMax,
         "DISTDB_BASE_PORT"
@@ -97,7 +99,7 @@ internal sealed partial class ConnectionOptions
             // With DISTDB_URL of a production cluster, "--base-port 9000" must still mean this machine.
             !IsGiven(parsed, _url) && (IsGiven(parsed, _host) || IsGiven(parsed, _basePort))
                 ? []
-                : ReadUrls(parsed),
+                : ReadUrls(parsed.GetValue(_url), usesTls: ReadCaPath(parsed) is not null),
             Reachable(parsed.GetValue(_host)!),
             parsed.GetValue(_basePort),
             TimeSpan.FromSeconds(parsed.GetValue(_timeout)),
@@ -109,9 +111,6 @@ internal sealed partial class ConnectionOptions
             Csv = parsed.GetValue(_csv),
             IsTimeoutGiven = IsGiven(parsed, _timeout),
         };
-
-    /// <summary>Parses addresses that are separated by commas; reports an error if they are invalid.</summary>
-    internal static Uri[] ParseUrls(ArgumentResult result, string text) => Parse(result, text, NodeAddress.ParseList) ?? [];
 
     /// <summary>Parses a node's address; reports an error if it is invalid.</summary>
     internal static Uri? ParseUrl(ArgumentResult result, string text) => Parse(result, text, NodeAddress.Parse);
@@ -147,17 +146,19 @@ internal sealed partial class ConnectionOptions
         }
     }
 
-    /// <summary>Reads <c>--url</c>. An address such as <c>db0:8080</c> gets the same scheme as one from <c>--host</c>.</summary>
+    /// <summary>Parses addresses that are separated by commas, and may have the short forms <c>db0:8080</c> and <c>db0</c>.</summary>
+    /// <param name="list">The value of an option, or null if the option was not given.</param>
+    /// <param name="usesTls">Whether the short forms mean https.</param>
     /// <exception cref="ToolException">An address is invalid.</exception>
-    private Uri[] ReadUrls(ParseResult parsed)
+    internal static Uri[] ReadUrls(string? list, bool usesTls)
     {
-        if (parsed.GetValue(_url) is not { } list)
+        if (list is null)
         {
             return [];
         }
 
-        var scheme = ReadCaPath(parsed) is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps;
-        var addresses = LocationOptionGroup.Split(list).Select(text => WithScheme(text, scheme));
+        var scheme = usesTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        var addresses = LocationOptionGroup.Split(list).Select(text => Complete(text, scheme));
         try
         {
             return NodeAddress.ParseList(string.Join(',', addresses));
@@ -169,15 +170,19 @@ internal sealed partial class ConnectionOptions
     }
 
     /// <summary>Reports invalid addresses like other usage errors. Their scheme is not known yet, but does not affect that.</summary>
-    private static void CheckUrls(OptionResult result)
+    internal static void CheckUrls(OptionResult result)
     {
         foreach (var text in result.Tokens.SelectMany(token => LocationOptionGroup.Split(token.Value)))
         {
-            _ = Parse(result, WithScheme(text, Uri.UriSchemeHttp), NodeAddress.Parse);
+            _ = Parse(result, Complete(text, Uri.UriSchemeHttp), NodeAddress.Parse);
         }
     }
 
-    private static string WithScheme(string address, string scheme) => HostAndPort().IsMatch(address) ? $"{scheme}://{address}" : address;
+    private static string Complete(string address, string scheme) =>
+        HostAndPort().IsMatch(address) ? $"{scheme}://{address}"
+        // A number is probably a port, but would be read as an IP address: 8080 as 0.0.31.144.
+        : Uri.CheckHostName(address) != UriHostNameType.Unknown && !address.All(char.IsAsciiDigit) ? $"{scheme}://{address}:{DefaultPort}"
+        : address;
 
     [GeneratedRegex("^[^/]+:[0-9]+(/|$)")]
     private static partial Regex HostAndPort();

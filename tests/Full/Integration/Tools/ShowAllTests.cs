@@ -339,6 +339,7 @@ public sealed class ShowAllTests
     [InlineData("show-all", "--rows=-1")]
     [InlineData("show-all", "--rows=99999999999")]
     [InlineData("show-all", "--url=ftp://localhost:8080")]
+    [InlineData("show-all", "--url=8080")]
     [InlineData("show-all", "--base-port=70000")]
     [InlineData("send-dummy", "--count=0")]
     [InlineData("send-dummy", "--concurrency=many")]

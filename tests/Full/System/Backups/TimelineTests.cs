@@ -101,7 +101,7 @@ public sealed class TimelineTests : IAsyncLifetime
         await cluster.WaitUntilBackedUpAsync();
         var ofA = await BackedUpCluster.NowAsync();
         await cluster.RunAsync("main", "DROP DATABASE shop");
-        await source.RequireToolAsync("move", "shop", "--to", $"{cluster.Master.Address}", "--to-token-file", cluster.TokenFile);
+        await source.RequireToolAsync("move", "shop", "--to", cluster.Master.Address.Authority, "--to-token-file", cluster.TokenFile);
         var ofB = await BackedUpCluster.NowAsync();
         await cluster.RunAsync("shop", "INSERT INTO t VALUES ('mistake')");
         await cluster.CreateTokenAsync("shop", "newer");
