@@ -65,6 +65,10 @@ internal static class ToolConsole
         return quoted && value.Kind == SqlValueKind.Text ? $"'{text}'" : text;
     }
 
+    /// <summary>Whether <see cref="Show"/> truncates this value.</summary>
+    public static bool IsTooLong(SqlValue value) =>
+        (value.Kind == SqlValueKind.Text ? value.Text : value.ToString()).Length > ValueCharactersMax;
+
     private static string Cut(string text) => text.Length <= ValueCharactersMax ? text : text[..(ValueCharactersMax - 1)] + "…";
 
     /// <summary>Escapes control characters, so that data cannot control the terminal.</summary>

@@ -23,6 +23,7 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal, bool wrap
     private readonly List<SqlValue[]> _rows = [];
     private readonly IAnsiConsole _console = ToolConsole.Create(output);
     private LinePrinter? _lines;
+    private bool _hasCutValues;
 
     public override void End()
     {
@@ -30,10 +31,16 @@ internal sealed class TablePrinter(TextWriter output, bool isTerminal, bool wrap
         {
             Show();
         }
+
+        if (_hasCutValues)
+        {
+            _console.Line("Long values were shortened. To see them in full, use --json, --csv or .mode line.", new(Color.Grey));
+        }
     }
 
     protected override void Take(SqlValue[] row)
     {
+        _hasCutValues = _hasCutValues || (isTerminal && row.Any(ToolConsole.IsTooLong));
         _rows.Add(row);
         if (_rows.Count == RowsOfTable)
         {

@@ -85,6 +85,13 @@ public sealed class ShellTerminalTests
         {
             await shell.WaitForAsync("one value per line without a prompt", rows => rows.Contains("   n = 7"));
             (await shell.WaitForExitAsync()).Should().Be(0);
+            shell.Rows.Should().NotContainMatch("*shortened*");
+        }
+
+        using (var shell = Start(cluster, history, "-c", "SELECT printf('%.61c', 'w') AS long"))
+        {
+            await shell.WaitForAsync("a hint", rows => rows.Any(row => row.Contains("were shortened", StringComparison.Ordinal)));
+            (await shell.WaitForExitAsync()).Should().Be(0);
         }
     }
 
