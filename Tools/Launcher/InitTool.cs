@@ -92,6 +92,20 @@ internal static class InitTool
         {
             var existing = ProductionFiles.ReadNodes(folder);
             id = existing.Keys.Max() + 1;
+
+            // A node whose files were written by hand may be running, although no list contains it.
+            while (Directory.Exists(Path.Combine(folder, ProductionFiles.FolderOf(id))))
+            {
+                id++;
+            }
+
+            if (id > NodeLocation.NodeCountMax)
+            {
+                throw WrongUsage(
+                    $"The new node would get the id {id}, but ids end at {NodeLocation.NodeCountMax}. For more nodes, start another cluster"
+                );
+            }
+
             _ = Check([.. existing.Values, node]);
             var certificate = File.ReadAllText(Path.Combine(folder, "ca.pem"));
             using var authority = new CertificateAuthority(certificate, File.ReadAllText(keyPath), DateTimeOffset.UtcNow);

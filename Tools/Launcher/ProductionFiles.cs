@@ -1,5 +1,5 @@
+using System.Globalization;
 using System.Security.Cryptography;
-using DistDb.Node;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Platform;
 
@@ -15,6 +15,9 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
 
     /// <summary>The folder for backups that the Debian package creates.</summary>
     public const string BackupFolder = "/var/backups/distdb";
+
+    /// <summary>The file with a line <c>id=address</c> for each node that <see cref="AddNode"/> has added.</summary>
+    private const string AddedNodesFile = "added-nodes";
 
     private static readonly TimeSpan _caLifetime = TimeSpan.FromDays(3650);
 
@@ -52,23 +55,36 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
         }
     }
 
-    /// <summary>Reads the addresses of the nodes that have a folder, by their ids.</summary>
+    /// <summary>
+    /// Reads the addresses of the initial and the added nodes, by their ids. The nodes' folders do not show which ids are in use, because
+    /// operators move those folders to the machines.
+    /// </summary>
     /// <param name="folder">A folder that <see cref="WriteTo"/> has written.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="UnauthorizedAccessException">A file cannot be read.</exception>
-    /// <exception cref="InvalidDataException">The settings of a node lack its address.</exception>
+    /// <exception cref="InvalidDataException">The settings of node 0 are missing, or a list of nodes is invalid.</exception>
     public static SortedDictionary<int, Uri> ReadNodes(string folder)
     {
-        var nodes = new SortedDictionary<int, Uri>();
-        var ids = Enumerable.Range(0, NodeLocation.NodeCountMax + 1);
-        foreach (var id in ids.Where(id => id == 0 || Directory.Exists(Path.Combine(folder, FolderOf(id)))))
+        var (settings, added) = (Path.Combine(folder, FolderOf(0), "distdb.env"), Path.Combine(folder, AddedNodesFile));
+        if (!File.Exists(settings))
         {
-            var path = Path.Combine(folder, FolderOf(id), "distdb.env");
-            var settings = File.ReadAllLines(path);
-            var address = ValueOf("DISTDB_ADVERTISE", settings) ?? ValueOf($"{id}", ValueOf("DISTDB_PEERS", settings)?.Split(',') ?? []);
-            nodes[id] = Uri.TryCreate(address, UriKind.Absolute, out var url)
-                ? url
-                : throw new InvalidDataException($"{path} has no address of node {id} in DISTDB_PEERS or DISTDB_ADVERTISE.");
+            throw new InvalidDataException($"{settings} is missing; {FolderOf(0)} must be a copy of {SettingsFolder} on node 0.");
+        }
+
+        var peers = ValueOf("DISTDB_PEERS", File.ReadAllLines(settings)) ?? "";
+        var nodes = new SortedDictionary<int, Uri>();
+        foreach (var entry in peers.Split(',').Concat(File.Exists(added) ? File.ReadAllLines(added).Where(line => line.Length > 0) : []))
+        {
+            if (
+                entry.Split('=') is not [var number, var address]
+                || !int.TryParse(number, CultureInfo.InvariantCulture, out var id)
+                || !Uri.TryCreate(address, UriKind.Absolute, out var url)
+            )
+            {
+                throw new InvalidDataException($"DISTDB_PEERS in {settings} and {added} must list nodes as id=address, not \"{entry}\".");
+            }
+
+            nodes[id] = url;
         }
 
         return nodes;
@@ -113,6 +129,8 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
                 ("distdb.env", string.Join('\n', [HeaderOf(node), .. own, .. inherited])),
             ]
         );
+        using var added = new StreamWriter(PrivateFiles.OpenWrite(Path.Combine(folder, AddedNodesFile), FileMode.Append));
+        added.Write($"{id}={AddressOf(node)}\n");
     }
 
     /// <summary>The value of the last <c>name=value</c> with this name, without quotes; null if there is none.</summary>

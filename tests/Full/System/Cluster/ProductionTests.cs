@@ -70,7 +70,7 @@ public sealed partial class ProductionTests : IDisposable
         await Wait.ForAsync(async () => (await RunAsync(Own, migration)).Should().Contain("rows_affected"));
 
         (await RunAsync(Own, blocks[9])).Should().Contain(Hosts().Replace(blocks[10], "127.0.0.1"));
-        (await BashCommand.RunAsync(Own, "find node-3 -perm /077 -o -name ca.key")).Should().Be((0, ""));
+        (await BashCommand.RunAsync(Own, "find node-3 added-nodes -perm /077 -o -name ca.key")).Should().Be((0, ""));
         StartLikeTheService(3);
         await Wait.ForAsync(async () => (await RunAsync(Own, blocks[11])).Should().MatchRegex($"{_port + 3}.* voter "));
         (await RunAsync(Own, blocks[7].Replace("db1.", "db3.", StringComparison.Ordinal))).Should().Contain("""[["coffee"]]""");
@@ -103,6 +103,27 @@ public sealed partial class ProductionTests : IDisposable
             .Output.Should()
             .Contain("must be a CA");
         Directory.Exists(SettingsOf(4)).Should().BeFalse();
+    }
+
+    [Fact]
+    public async Task The_id_and_address_of_a_node_stay_in_use_without_its_folder()
+    {
+        await RunAsync(_folder.FullName, "distdb init a.example.org b.example.org");
+
+        (await RunAsync(Own, "rm -r node-1; distdb init --add c.example.org")).Should().Contain("for node 2 ");
+        (await RunAsync(Own, "rm -r node-2; distdb init --add d.example.org")).Should().Contain("for node 3 ");
+        (await BashCommand.RunAsync(Own, "distdb init --add c.example.org")).Output.Should().Contain("two nodes");
+        (await BashCommand.RunAsync(Own, "rm -r node-0; distdb init --add e.example.org")).Output.Should().Contain("copy of /etc/distdb");
+    }
+
+    [Fact]
+    public async Task No_node_is_added_after_the_highest_id()
+    {
+        await RunAsync(_folder.FullName, "distdb init a.example.org; echo 97=https://b.example.org:8080 > cluster/added-nodes");
+
+        (await RunAsync(Own, "mkdir node-98; distdb init --add c.example.org")).Should().Contain("for node 99 ");
+        (await BashCommand.RunAsync(Own, "distdb init --add d.example.org")).Output.Should().Contain("ids end at 99");
+        Directory.Exists(SettingsOf(100)).Should().BeFalse();
     }
 
     [Theory]
