@@ -162,6 +162,7 @@ export class Connection {
    * Sends a request and returns the parsed response.
    * @throws ApiError The node rejected the request.
    * @throws UnreachableError No node responded, or the given one did not.
+   * @throws BlockedError The node given in `options.base` is up, but this browser cannot connect to it.
    */
   async request<T>(path: string, options: RequestOptions = {}): Promise<T> {
     if (options.base !== undefined || !mayBeSentAgain(options)) {
@@ -267,7 +268,7 @@ export class Connection {
 
     const member = findIfUp()
     return member && this.#state.phase === 'live'
-      ? new BlockedError(base, member.id, explainBlocked(base, originsOf(this.#state.cluster)))
+      ? new BlockedError(member.id, explainBlocked(base, originsOf(this.#state.cluster)))
       : null
   }
 

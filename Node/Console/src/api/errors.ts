@@ -24,15 +24,13 @@ export class UnreachableError extends Error {
 }
 
 /** The cluster reports that a node is up, but this browser cannot connect to it. */
-export class BlockedError extends UnreachableError {
+export class BlockedError extends Error {
   constructor(
-    address: string,
     readonly node: number,
     cause: string,
   ) {
-    super(address)
+    super(`The cluster reports that node ${node} is up. ${cause}`)
     this.name = 'BlockedError'
-    this.message = `The cluster reports that node ${node} is up. ${cause}`
   }
 }
 

@@ -1,7 +1,7 @@
 import { Alert, Autocomplete, Code, Text, TextInput } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useEffect, useState } from 'react'
-import { BlockedError, FileError, UnreachableError } from '../api/errors'
+import { FileError, UnreachableError } from '../api/errors'
 import { formatBytes } from '../format'
 import { AlertIcon } from '../icons'
 import { useConnection } from '../state/cluster'
@@ -46,7 +46,7 @@ export function DatabaseForm({ kind, source, ...props }: ImportFormProps & { kin
       warnings?.forEach(message => notifications.show({ color: 'yellow', message, autoClose: false }))
       return index
     } catch (error) {
-      throw error instanceof UnreachableError && !(error instanceof BlockedError)
+      throw error instanceof UnreachableError
         ? new FileError(
             'Upload interrupted',
             `The master does not respond. "${name}" has either the complete file or its earlier content. Check it, and try again.`,

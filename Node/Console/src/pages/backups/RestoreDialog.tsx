@@ -1,7 +1,7 @@
 import { Autocomplete, Button, Checkbox, Group, Modal, SegmentedControl, Stack, Text, TextInput } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useState, type FormEvent } from 'react'
-import { BlockedError, FileError, UnreachableError } from '../../api/errors'
+import { FileError, UnreachableError } from '../../api/errors'
 import type { Backup, RestoreAnswer } from '../../api/types'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { formatTime } from '../../format'
@@ -54,7 +54,7 @@ export function RestoreDialog({ backup, undone, onClose }: Props) {
         isLong: true,
       })
       .catch((e: unknown) => {
-        throw e instanceof UnreachableError && !(e instanceof BlockedError)
+        throw e instanceof UnreachableError
           ? new FileError('Restore interrupted', `The master does not respond. "${name}" is either restored or unchanged. Check it.`)
           : e
       })

@@ -1,7 +1,7 @@
 import { Button, Center, Group, Loader, SegmentedControl, Text } from '@mantine/core'
 import { notifications } from '@mantine/notifications'
 import { useState } from 'react'
-import { ApiError, UnreachableError } from '../../api/errors'
+import { ApiError, BlockedError, UnreachableError } from '../../api/errors'
 import { EmptyState } from '../../components/EmptyState'
 import { ErrorAlert } from '../../components/ErrorAlert'
 import { DataGrid } from '../../components/grid/DataGrid'
@@ -187,8 +187,9 @@ function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onSh
   const isMasterDown = nodes.some(n => n.role === 'master' && !n.reachable)
   const code = error instanceof ApiError ? error.code : null
   const isStopped = error instanceof DOMException && error.name === 'AbortError'
+  const isUnanswered = error instanceof UnreachableError || error instanceof BlockedError
   // It is safe to send the statement again: the node executes each id only once.
-  const mayBeDone = isStopped || code === 'outcome_unknown' || error instanceof UnreachableError
+  const mayBeDone = isStopped || code === 'outcome_unknown' || isUnanswered
   const doneCount = run.statements.filter(s => s.outcome.kind === 'done').length
   return (
     <ErrorAlert
@@ -221,8 +222,8 @@ function Failure({ run, statement, error, onResume, onPromote, onGoOffline, onSh
               <Button onClick={onGoOffline}>Run in offline mode</Button>
             )}
             {mayBeDone && (
-              <Button variant="default" onClick={() => onResume(error instanceof UnreachableError ? null : run.target.base)}>
-                {error instanceof UnreachableError ? 'Retry on any node' : 'Retry'} (will not run twice)
+              <Button variant="default" onClick={() => onResume(isUnanswered ? null : run.target.base)}>
+                {isUnanswered ? 'Retry on any node' : 'Retry'} (will not run twice)
               </Button>
             )}
             <Button variant="default" onClick={() => onShow(statement)}>

@@ -1,5 +1,5 @@
 import { longTimeoutMs, type Connection } from '../../api/connection'
-import { ApiError, BlockedError, UnreachableError } from '../../api/errors'
+import { ApiError, UnreachableError } from '../../api/errors'
 import { newId } from '../../components/newId'
 import { columnsOf, type Result } from '../../components/sqlValues'
 import { readAnswer, type Answer } from '../../api/readAnswer'
@@ -119,9 +119,7 @@ export function needsMaster(run: Run): boolean {
 
 /** True if a statement failed because the node does not respond, unless the cluster reports that it is up. */
 export function isUnreachable(run: Run): boolean {
-  return run.statements.some(
-    ({ outcome }) => outcome.kind === 'failed' && outcome.error instanceof UnreachableError && !(outcome.error instanceof BlockedError),
-  )
+  return run.statements.some(({ outcome }) => outcome.kind === 'failed' && outcome.error instanceof UnreachableError)
 }
 
 export function isRunning(run: Run): boolean {
