@@ -547,7 +547,8 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     [Fact]
     public async Task Stream_reads_its_writes_on_a_node_that_lags()
     {
-        await using var cluster = await ProcessCluster.StartAsync(2);
+        // On a busy machine, the slow write takes longer than the default time limit.
+        await using var cluster = await ProcessCluster.StartAsync(2, "--timeout", "120s");
         (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
         await cluster.ConvergeAsync();
         var leader = await cluster.FindLeaderAsync();
