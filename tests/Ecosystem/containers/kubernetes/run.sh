@@ -27,11 +27,12 @@ count_rows() {
 }
 
 # Sends a statement through the service until it is stopped, and records each response as a whole line. It never repeats a request.
+# A JSON body ends with a newline, so sed joins it with the status that follows.
 run_client() { # name requests-per-connection statement
   until [[ -e $work/stop ]]; do
     request --rate 20/s -w ' %{http_code}\n' "$service/query#[1-$2]" -d "{\"command\":\"exec\",\"query\":\"$3\"}" || echo "curl failed"
     sleep 0.05
-  done 2>&1 | grep --line-buffered "" >"$work/$1.responses"
+  done 2>&1 | sed --unbuffered '/}$/ { N; s/\n// }' >"$work/$1.responses"
 }
 
 start_clients() {
