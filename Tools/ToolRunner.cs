@@ -103,8 +103,10 @@ internal static class ToolRunner
         string[] words = command.TreatUnmatchedTokensAsErrors ? [.. values, .. parsed.UnmatchedTokens] : [.. values.Take(1)];
         return parsed
             .Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
-            .FirstOrDefault(token => token is { Type: TokenType.Argument, Value: ['-', < '0' or > '9', ..] } && words.Contains(token.Value))
-            ?.Value.Split('=')[0];
+            .Where(token => token is { Type: TokenType.Argument, Value: ['-', < '0' or > '9', ..] } && words.Contains(token.Value))
+            .Select(token => token.Value.Split('=')[0])
+            // SQL that begins with a comment also begins with two hyphens.
+            .FirstOrDefault(name => !name.Any(char.IsWhiteSpace));
     }
 
     private static int ExplainUsage(ParseResult parsed, InvocationConfiguration configuration)

@@ -40,7 +40,7 @@ internal sealed partial class ConnectionOptions
 
     private readonly Option<int> _basePort = IntegerOption.Create(
         "--base-port",
-        "Port of node 0, if --url is not given [DISTDB_BASE_PORT]",
+        "Port of node 0, unless --url has a scheme or a port [DISTDB_BASE_PORT]",
         "port",
         DefaultPort,
         1,
@@ -99,7 +99,7 @@ internal sealed partial class ConnectionOptions
             // With DISTDB_URL of a production cluster, "--base-port 9000" must still mean this machine.
             !IsGiven(parsed, _url) && (IsGiven(parsed, _host) || IsGiven(parsed, _basePort))
                 ? []
-                : ReadUrls(parsed.GetValue(_url), usesTls: ReadCaPath(parsed) is not null),
+                : ReadUrls(parsed.GetValue(_url), usesTls: ReadCaPath(parsed) is not null, parsed.GetValue(_basePort)),
             Reachable(parsed.GetValue(_host)!),
             parsed.GetValue(_basePort),
             TimeSpan.FromSeconds(parsed.GetValue(_timeout)),
@@ -149,8 +149,9 @@ internal sealed partial class ConnectionOptions
     /// <summary>Parses addresses that are separated by commas, and may have the short forms <c>db0:8080</c> and <c>db0</c>.</summary>
     /// <param name="list">The value of an option, or null if the option was not given.</param>
     /// <param name="usesTls">Whether the short forms mean https.</param>
+    /// <param name="port">The port for a host that has neither a scheme nor a port.</param>
     /// <exception cref="ToolException">An address is invalid.</exception>
-    internal static Uri[] ReadUrls(string? list, bool usesTls)
+    internal static Uri[] ReadUrls(string? list, bool usesTls, int port = DefaultPort)
     {
         if (list is null)
         {
@@ -158,7 +159,7 @@ internal sealed partial class ConnectionOptions
         }
 
         var scheme = usesTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
-        var addresses = LocationOptionGroup.Split(list).Select(text => Complete(text, scheme));
+        var addresses = LocationOptionGroup.Split(list).Select(text => Complete(text, scheme, port));
         try
         {
             return NodeAddress.ParseList(string.Join(',', addresses));
@@ -174,14 +175,14 @@ internal sealed partial class ConnectionOptions
     {
         foreach (var text in result.Tokens.SelectMany(token => LocationOptionGroup.Split(token.Value)))
         {
-            _ = Parse(result, Complete(text, Uri.UriSchemeHttp), NodeAddress.Parse);
+            _ = Parse(result, Complete(text, Uri.UriSchemeHttp, DefaultPort), NodeAddress.Parse);
         }
     }
 
-    private static string Complete(string address, string scheme) =>
+    private static string Complete(string address, string scheme, int port) =>
         HostAndPort().IsMatch(address) ? $"{scheme}://{address}"
         // A number is probably a port, but would be read as an IP address: 8080 as 0.0.31.144.
-        : Uri.CheckHostName(address) != UriHostNameType.Unknown && !address.All(char.IsAsciiDigit) ? $"{scheme}://{address}:{DefaultPort}"
+        : Uri.CheckHostName(address) != UriHostNameType.Unknown && !address.All(char.IsAsciiDigit) ? $"{scheme}://{address}:{port}"
         : address;
 
     [GeneratedRegex("^[^/]+:[0-9]+(/|$)")]

@@ -95,9 +95,18 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
 
     [Theory]
     [InlineData("select 1")]
+    [InlineData("-- a comment\nselect 1")]
     [InlineData(".tables")]
     public async Task The_shell_does_not_take_sql_for_a_database(string sql) =>
         (await _shops.ShellAsync(WrongUsage, sql)).Should().Contain("use -c");
+
+    [Fact]
+    public async Task A_host_without_a_port_gets_the_base_port()
+    {
+        var result = await FakeCluster.RunToolAsync("status", "--url", Node.Address.Host, "--base-port", $"{Node.Address.Port}");
+
+        result.Output.Should().Contain($":{Node.Address.Port}", result.Error);
+    }
 
     [Fact]
     public async Task An_address_with_the_path_of_a_database_does_not_lead_to_main()
