@@ -35,6 +35,7 @@ internal sealed class DiskAccount : IDisposable
     private long _uncommittedBytes;
     private long _spentBytes;
     private long _growthBytes;
+    private long _sortingBytes;
     private long? _stalledAt;
     private Ballast? _ballast;
     private CancellationToken _stopping = new(canceled: true);
@@ -81,6 +82,9 @@ internal sealed class DiskAccount : IDisposable
 
     /// <summary>The bytes by which committed transactions have made databases grow. It never decreases.</summary>
     public long GrowthBytes => Interlocked.Read(ref _growthBytes);
+
+    /// <summary>The size of all files in which statements sort or keep temporary tables, in bytes.</summary>
+    public long SortingBytes => Interlocked.Read(ref _sortingBytes);
 
     /// <summary>Whether writes can wait for room: not while the node starts or stops.</summary>
     public bool AllowsWaits => !_stopping.IsCancellationRequested;
@@ -191,6 +195,9 @@ internal sealed class DiskAccount : IDisposable
         Interlocked.Add(ref _spentBytes, spentBytes);
         Interlocked.Add(ref _uncommittedBytes, uncommittedBytes);
     }
+
+    /// <summary>Changes <see cref="SortingBytes"/>, by a negative number if a file has shrunk.</summary>
+    public void CountSorting(long bytes) => Interlocked.Add(ref _sortingBytes, bytes);
 
     /// <summary>Takes over the ballast of an earlier process, or creates one. The folder must be locked.</summary>
     public void KeepBallast() => _ballast = new(Path.Combine(Folder, Ballast.Name), Room.ReserveBytes / 4);

@@ -53,6 +53,16 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
         return new(message, use, neededBytes);
     }
 
+    /// <summary>The error for a statement if the temporary files of all statements have used up their half of the room.</summary>
+    /// <param name="sortingBytes">The size of those files.</param>
+    public DiskFullException RefuseSorting(long sortingBytes) =>
+        new(
+            $"The disk of {Owner} has {Format(sortingBytes)} of files for sorting and temporary tables, and keeps its remaining "
+                + $"{Format(FreeBytes)} for backups, restores and writes. All running statements and transactions share this limit.",
+            DiskUse.Temporary,
+            neededBytes: 0
+        );
+
     /// <summary>A size for messages, such as <c>1.5 MiB</c>.</summary>
     public static string Format(long bytes) =>
         bytes < 1 << 20

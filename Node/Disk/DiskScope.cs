@@ -94,11 +94,15 @@ internal sealed class DiskScope : IDisposable
     /// As <see cref="TrySpend"/>, for a file that a statement sorts in, or keeps temporary tables in. A new write gets no more of those
     /// than a query. Otherwise any statement could take the reserve by calling itself a <c>DELETE</c>.
     /// </summary>
-    public bool TrySpendOnSorting(DiskAccount disk, long newBytes)
+    /// <param name="disk">The disk.</param>
+    /// <param name="newBytes">The bytes by which the file grows.</param>
+    /// <param name="isBounded">Whether the statement has limits. One from the log has none, also while a restore replays it.</param>
+    public bool TrySpendOnSorting(DiskAccount disk, long newBytes, bool isBounded)
     {
         var use = Use;
         Use = use <= DiskUse.Cleanup ? DiskUse.Temporary : use;
-        var fits = TrySpend(disk, newBytes, newBytes);
+        var isShared = isBounded && newBytes > 0 && Use == DiskUse.Temporary;
+        var fits = TrySpend(disk, newBytes, newBytes) && (!isShared || LeavesRoomForCopies(disk));
         Use = use;
         return fits;
     }
@@ -116,13 +120,27 @@ internal sealed class DiskScope : IDisposable
 
     public void Dispose() => _current = _outer;
 
+    /// <summary>
+    /// Whether all statements together leave as much room as their temporary files take. Otherwise one tenant could make every backup and
+    /// restore fail. A fixed margin would not prevent that, because the room that a copy needs grows with its database.
+    /// </summary>
+    private bool LeavesRoomForCopies(DiskAccount disk)
+    {
+        var bytes = disk.SortingBytes;
+        return bytes <= disk.Room.BytesFor(Use) || bytes <= disk.Measure().BytesFor(Use) || Refuse(disk.Room.RefuseSorting(bytes));
+    }
+
     private bool Refuse(DiskAccount disk, long newBytes)
     {
         // The message describes the disk as it will be again when the refused work is undone.
         var room = disk.Measure();
         var taken = IsOutermost ? 0 : TakenBytes;
-        Refusal = IsOutermost ? null : Refusal;
-        Refusal ??= (room with { FreeBytes = room.FreeBytes + taken }).Refuse(Use, taken + newBytes);
+        return Refuse((room with { FreeBytes = room.FreeBytes + taken }).Refuse(Use, taken + newBytes));
+    }
+
+    private bool Refuse(DiskFullException refusal)
+    {
+        Refusal = IsOutermost ? refusal : Refusal ?? refusal;
         return false;
     }
 }

@@ -236,7 +236,8 @@ internal static unsafe class CountedVfs
         var newBytes = Math.Max(0, offset + count - state->Length);
         var mayWrite =
             state->IsForSorting
-                ? StatementLimits.Current?.TryResizeTemporary(newBytes, offset + count) != false && scope.TrySpendOnSorting(disk, newBytes)
+                ? StatementLimits.Current?.TryResizeTemporary(newBytes, offset + count) != false
+                    && scope.TrySpendOnSorting(disk, newBytes, isBounded: StatementLimits.Current is not null)
             : state->Name == null
                 ? StatementLimits.Current?.TryGrowJournal(newBytes, offset + count) != false && scope.TrySpend(disk, newBytes, newBytes)
             : meter is null ? scope.TrySpend(disk, newBytes, newBytes)
@@ -255,8 +256,7 @@ internal static unsafe class CountedVfs
 
         if (newBytes > 0)
         {
-            state->Length += newBytes;
-            meter?.SetLength(state->IsWal, state->Length);
+            SetLength(state, state->Length + newBytes);
         }
 
         state->UnsyncedBytes += count;
@@ -297,14 +297,21 @@ internal static unsafe class CountedVfs
 
     private static void Shorten(FileState* state, long bytes)
     {
-        if (state->Meter is { } meter)
-        {
-            meter.SetLength(state->IsWal, bytes);
-        }
-        else
+        if (state->Meter is null)
         {
             DiskScope.Innermost?.Refund(Math.Max(0, state->Length - bytes));
             _ = state->IsForSorting ? StatementLimits.Current?.TryResizeTemporary(bytes - state->Length, bytes) : null;
+        }
+
+        SetLength(state, bytes);
+    }
+
+    private static void SetLength(FileState* state, long bytes)
+    {
+        state->Meter?.SetLength(state->IsWal, bytes);
+        if (state->IsForSorting)
+        {
+            state->Vfs->Disk.CountSorting(bytes - state->Length);
         }
 
         state->Length = bytes;

@@ -1,10 +1,11 @@
+using DistDb.Data;
 using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
-/// A part of a node's folder is on another disk, which its account does not measure, or the disk is read-only. See also
-/// <see cref="FullDiskTests"/>.
+/// Copies need room on a small disk, a part of a node's folder is on another disk that its account does not measure, or the disk is
+/// read-only. See also <see cref="FullDiskTests"/>.
 /// </summary>
 public sealed class SmallDiskTests
 {
@@ -47,6 +48,66 @@ public sealed class SmallDiskTests
         var transfers = new DirectoryInfo(Path.Combine(FolderOf(node), "transfers"));
         transfers.EnumerateFileSystemInfos().Should().BeEmpty();
         (await node.ExecAsync("CREATE TABLE t (a)")).IsOk.Should().BeTrue();
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Temporary_tables_leave_room_for_a_backup_and_a_restore(int tenantCount)
+    {
+        await using var cluster = ProcessCluster.Create(0, _ => ["--host", "127.0.0.1", "--transaction-idle", "60s"]);
+        var node = cluster.Master;
+        using var disk = SmallDisk.Mount(FolderOf(node), 128 << 10);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        (await node.ExecAsync("CREATE TABLE t AS SELECT randomblob(5000000) AS b")).IsOk.Should().BeTrue();
+        List<DistDbConnection> tenants = [];
+        for (var i = 0; i < tenantCount; i++)
+        {
+            (await node.ExecAsync($"CREATE DATABASE tenant_{i}")).IsOk.Should().BeTrue();
+            tenants.Add(new($"Servers={node.Address};Database=tenant_{i}"));
+        }
+
+        try
+        {
+            // A refusal frees the files of its transaction. So the tenants find the limit first, and then stay just below it.
+            var megabytes = 0;
+            var refusal = await Assert.ThrowsAsync<DistDbException>(() => FillAsync(128));
+            (refusal.Code, megabytes > 30).Should().Be(("disk_full", true));
+            await FillAsync(megabytes - 2);
+
+            using var http = new HttpClient { BaseAddress = node.Address };
+            using var restore = new HttpRequestMessage(HttpMethod.Post, "/restore/copy");
+            restore.Content = new ByteArrayContent(await http.GetByteArrayAsync("/backup/main"));
+            var answer = await node.SendAsync(restore);
+            answer.IsOk.Should().BeTrue(answer.Text);
+
+            async Task FillAsync(int megabytesMax)
+            {
+                foreach (var tenant in tenants)
+                {
+                    await tenant.CloseAsync();
+                    await tenant.OpenAsync();
+                    await RunAsync(tenant, "BEGIN IMMEDIATE; CREATE TEMP TABLE scratch (b)");
+                }
+
+                for (megabytes = 0; megabytes < megabytesMax; megabytes++)
+                {
+                    await RunAsync(tenants[megabytes % tenantCount], "INSERT INTO scratch VALUES (zeroblob(1000000))");
+                }
+            }
+        }
+        finally
+        {
+            tenants.ForEach(tenant => tenant.Dispose());
+        }
+
+        static async Task RunAsync(DistDbConnection connection, string sql)
+        {
+            await using var command = connection.CreateCommand();
+            command.CommandText = sql;
+            await command.ExecuteNonQueryAsync();
+        }
     }
 
     [Fact]
