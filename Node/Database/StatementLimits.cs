@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 
 namespace DistDb.Node.Database;
@@ -83,6 +84,12 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <summary>Whether the statement has limits of memory and stack, so that it may fail for lack of them.</summary>
     public bool IsBounded => _bounds is not null;
 
+    /// <summary>Whether a client has sent the statement. The node's own work on backups and restores can have limits too.</summary>
+    public bool IsOfClient { get; private set; }
+
+    /// <summary>The largest size in bytes to which statements have extended the journal of savepoints since this was set to 0.</summary>
+    public long JournalPeakBytes { get; set; }
+
     /// <summary>Set while an extension allocates. Beyond a limit, it gets the memory, and the statement fails.</summary>
     public bool GrantsAll { get; set; }
 
@@ -132,9 +139,10 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <param name="limit">The time, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <param name="cancellation">Ends the time early.</param>
     /// <param name="bounds">The memory and stack for each of them; null for no limits.</param>
-    public void Set(TimeSpan limit, CancellationToken cancellation, DatabaseOptions? bounds = null)
+    /// <param name="isOfClient">See <see cref="IsOfClient"/>.</param>
+    public void Set(TimeSpan limit, CancellationToken cancellation, DatabaseOptions? bounds = null, bool isOfClient = false)
     {
-        (_cancellation, _bounds, _exhausted, _passedAt) = (cancellation, bounds, Resource.None, 0);
+        (_cancellation, _bounds, IsOfClient, _exhausted, _passedAt) = (cancellation, bounds, isOfClient, Resource.None, 0);
         _deadline =
             limit == Timeout.InfiniteTimeSpan
                 ? long.MaxValue
@@ -211,9 +219,19 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// Counts the growth of the journal of savepoints. Only what earlier statements have left there is limited, because one statement
     /// stores each page at most once, and a database that exceeds its limit must still be able to delete rows.
     /// </summary>
-    /// <inheritdoc cref="TryResizeTemporary" path="/param"/>
-    public bool TryGrowJournal(long bytes, long fileBytes) =>
-        bytes == 0 || FitsTemporary(fileBytes - (_journalBytes += bytes) - FreeJournalBytes);
+    /// <param name="bytes">The bytes by which the journal grows.</param>
+    /// <param name="fileBytes">Its new size.</param>
+    /// <param name="disk">Its disk.</param>
+    public bool TryGrowJournal(long bytes, long fileBytes, DiskAccount disk)
+    {
+        if (bytes == 0)
+        {
+            return true;
+        }
+
+        JournalPeakBytes = Math.Max(JournalPeakBytes, fileBytes);
+        return FitsTemporary(fileBytes - (_journalBytes += bytes) - disk.Scale(FreeJournalBytes));
+    }
 
     private bool FitsTemporary(long bytes)
     {

@@ -58,7 +58,8 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
     public DiskFullException RefuseSorting(long sortingBytes) =>
         new(
             $"The disk of {Owner} has {Format(sortingBytes)} of files for sorting and temporary tables, and keeps its remaining "
-                + $"{Format(FreeBytes)} for backups, restores and writes. All running statements and transactions share this limit.",
+                + $"{Format(FreeBytes)} for backups, restores and writes. All running statements and transactions share this limit, so "
+                + "a retry may succeed when others have ended.",
             DiskUse.Temporary,
             neededBytes: 0
         );

@@ -96,12 +96,12 @@ internal sealed class DiskScope : IDisposable
     /// </summary>
     /// <param name="disk">The disk.</param>
     /// <param name="newBytes">The bytes by which the file grows.</param>
-    /// <param name="isBounded">Whether the statement has limits. One from the log has none, also while a restore replays it.</param>
-    public bool TrySpendOnSorting(DiskAccount disk, long newBytes, bool isBounded)
+    /// <param name="isOfClient">False for a statement from the log, and for the sorts of backups and restores themselves.</param>
+    public bool TrySpendOnSorting(DiskAccount disk, long newBytes, bool isOfClient)
     {
         var use = Use;
         Use = use <= DiskUse.Cleanup ? DiskUse.Temporary : use;
-        var isShared = isBounded && newBytes > 0 && Use == DiskUse.Temporary;
+        var isShared = isOfClient && newBytes > 0 && Use == DiskUse.Temporary;
         var fits = TrySpend(disk, newBytes, newBytes) && (!isShared || LeavesRoomForCopies(disk));
         Use = use;
         return fits;

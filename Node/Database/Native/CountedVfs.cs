@@ -237,9 +237,10 @@ internal static unsafe class CountedVfs
         var mayWrite =
             state->IsForSorting
                 ? StatementLimits.Current?.TryResizeTemporary(newBytes, offset + count) != false
-                    && scope.TrySpendOnSorting(disk, newBytes, isBounded: StatementLimits.Current is not null)
+                    && scope.TrySpendOnSorting(disk, newBytes, isOfClient: StatementLimits.Current is { IsOfClient: true })
             : state->Name == null
-                ? StatementLimits.Current?.TryGrowJournal(newBytes, offset + count) != false && scope.TrySpend(disk, newBytes, newBytes)
+                ? StatementLimits.Current?.TryGrowJournal(newBytes, offset + count, disk) != false
+                    && scope.TrySpend(disk, newBytes, newBytes)
             : meter is null ? scope.TrySpend(disk, newBytes, newBytes)
             : state->IsWal ? meter.TryWriteWal(new(buffer, count), offset, newBytes, scope)
             : meter.TryExtendDatabase(newBytes, scope);

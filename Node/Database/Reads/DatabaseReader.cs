@@ -104,7 +104,8 @@ internal sealed class DatabaseReader : IDisposable
     public void Interrupt() => _connection.Interrupt();
 
     /// <summary>Sets the limits of the current query from now on.</summary>
-    public void SetLimit(TimeSpan left, CancellationToken cancellationToken) => _connection.Limit.Set(left, cancellationToken, _options);
+    public void SetLimit(TimeSpan left, CancellationToken cancellationToken) =>
+        _connection.Limit.Set(left, cancellationToken, _options, isOfClient: true);
 
     /// <summary>Ends the current query.</summary>
     public void End(PreparedStatement statement)

@@ -221,7 +221,8 @@ internal sealed class StatementExecutor(
         }
         else
         {
-            connection.Limit.Set(scope.Limit, scope.Rights.Interruption, scope.Mode == ExecutionMode.Replay ? null : options);
+            var isOfClient = scope.Mode != ExecutionMode.Replay;
+            connection.Limit.Set(scope.Limit, scope.Rights.Interruption, isOfClient ? options : null, isOfClient);
         }
     }
 

@@ -20,6 +20,12 @@ internal sealed class WriteSavepoint(
     ChangeLog changeLog
 ) : IDisposable
 {
+    /// <summary>
+    /// SQLite deletes the journal of savepoints only when its whole transaction ends, and an idle writer keeps that transaction open. If a
+    /// write has made the journal larger than this, <c>ROLLBACK TO</c> would leave that space occupied until the database's next write.
+    /// </summary>
+    private const long KeptJournalBytesMax = 8 << 20;
+
     private readonly InternalStatement _pin = connection.CreateInternal("UPDATE _distdb_state SET pin = 0");
     private readonly InternalStatement _savepoint = connection.CreateInternal("SAVEPOINT write");
     private readonly InternalStatement _release = connection.CreateInternal("RELEASE write");
@@ -28,6 +34,9 @@ internal sealed class WriteSavepoint(
     private ChangeCapture.Position _mark;
     private bool _hasSavepoint;
     private int _spilledPageCount;
+
+    private bool IsLarge =>
+        connection.HasChangedMuchSince(_spilledPageCount) || connection.Limit.JournalPeakBytes > connection.Disk.Scale(KeptJournalBytesMax);
 
     /// <summary>Begins a write.</summary>
     /// <param name="ordinal">Its position in the entry, from 0.</param>
@@ -50,7 +59,7 @@ internal sealed class WriteSavepoint(
         if (_hasSavepoint)
         {
             _savepoint.Run();
-            _spilledPageCount = connection.SpilledPageCount;
+            (_spilledPageCount, connection.Limit.JournalPeakBytes) = (connection.SpilledPageCount, 0);
         }
 
         connection.LastInsertId = 0;
@@ -87,7 +96,7 @@ internal sealed class WriteSavepoint(
     /// <summary>Rolls back a write, if necessary with the whole transaction. Does nothing if SQLite has already done that.</summary>
     public void Rollback()
     {
-        if (schema.HasWrittenVirtualTables || (_hasSavepoint && connection.HasChangedMuchSince(_spilledPageCount)))
+        if (schema.HasWrittenVirtualTables || (_hasSavepoint && IsLarge))
         {
             transaction.Rollback();
         }

@@ -57,10 +57,13 @@ public sealed class SmallDiskTests
     {
         await using var cluster = ProcessCluster.Create(0, _ => ["--host", "127.0.0.1", "--transaction-idle", "60s"]);
         var node = cluster.Master;
-        using var disk = SmallDisk.Mount(FolderOf(node), 128 << 10);
+        using var disk = SmallDisk.Mount(FolderOf(node), 256 << 10);
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
-        (await node.ExecAsync("CREATE TABLE t AS SELECT randomblob(5000000) AS b")).IsOk.Should().BeTrue();
+        (await node.ExecAsync("CREATE TABLE t AS " + Rows(45_000, "hex(randomblob(100)) AS b"))).IsOk.Should().BeTrue();
+
+        // A restore rebuilds an index on an expression, so it needs temporary files too.
+        (await node.ExecAsync("CREATE INDEX by_lower ON t (lower(b))")).IsOk.Should().BeTrue();
         List<DistDbConnection> tenants = [];
         for (var i = 0; i < tenantCount; i++)
         {
@@ -72,7 +75,7 @@ public sealed class SmallDiskTests
         {
             // A refusal frees the files of its transaction. So the tenants find the limit first, and then stay just below it.
             var megabytes = 0;
-            var refusal = await Assert.ThrowsAsync<DistDbException>(() => FillAsync(128));
+            var refusal = await Assert.ThrowsAsync<DistDbException>(() => FillAsync(256));
             (refusal.Code, megabytes > 30).Should().Be(("disk_full", true));
             await FillAsync(megabytes - 2);
 
@@ -101,12 +104,37 @@ public sealed class SmallDiskTests
         {
             tenants.ForEach(tenant => tenant.Dispose());
         }
+    }
 
-        static async Task RunAsync(DistDbConnection connection, string sql)
+    [Fact]
+    public async Task The_journal_of_savepoints_is_limited_and_deleted_by_a_rollback()
+    {
+        string[] options = ["--host", "127.0.0.1", "--max-database", "6000000", "--transaction-idle", "60s"];
+        await using var cluster = ProcessCluster.Create(0, _ => options);
+        var node = cluster.Master;
+        using var disk = SmallDisk.Mount(FolderOf(node), 128 << 10);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        (await node.ExecAsync("CREATE TABLE t AS " + Rows(4000, "0 AS a, zeroblob(900) AS b"))).IsOk.Should().BeTrue();
+        await using var tenant = new DistDbConnection($"Servers={node.Address}");
+        await tenant.OpenAsync();
+        var drive = new DriveInfo(FolderOf(node));
+
+        // Each savepoint keeps another copy of the table.
+        await UpdateAsync(savepointCount: 10);
+        var freeBytes = drive.AvailableFreeSpace;
+        await RunAsync(tenant, "ROLLBACK");
+        await Wait.UntilAsync("the journal is deleted", () => drive.AvailableFreeSpace > freeBytes + 30_000_000);
+
+        (await Assert.ThrowsAsync<DistDbException>(() => UpdateAsync(savepointCount: 20))).Code.Should().Be("too_large");
+
+        async Task UpdateAsync(int savepointCount)
         {
-            await using var command = connection.CreateCommand();
-            command.CommandText = sql;
-            await command.ExecuteNonQueryAsync();
+            await RunAsync(tenant, "BEGIN IMMEDIATE");
+            for (var i = 0; i < savepointCount; i++)
+            {
+                await RunAsync(tenant, $"SAVEPOINT s{i}; UPDATE t SET a = {i + 2}");
+            }
         }
     }
 
@@ -176,5 +204,15 @@ public sealed class SmallDiskTests
 
             return status == 200;
         });
+    }
+
+    private static string Rows(int count, string columns) =>
+        $"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT {count}) SELECT {columns} FROM n";
+
+    private static async Task RunAsync(DistDbConnection connection, string sql)
+    {
+        await using var command = connection.CreateCommand();
+        command.CommandText = sql;
+        await command.ExecuteNonQueryAsync();
     }
 }
