@@ -104,9 +104,9 @@ internal static class ToolRunner
         return parsed
             .Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
             .Where(token => token is { Type: TokenType.Argument, Value: ['-', < '0' or > '9', ..] } && words.Contains(token.Value))
-            .Select(token => token.Value.Split('=')[0])
-            // SQL that begins with a comment also begins with two hyphens.
-            .FirstOrDefault(name => !name.Any(char.IsWhiteSpace));
+            // SQL that begins with a comment also begins with two hyphens, but it has a second line.
+            .FirstOrDefault(token => !token.Value.Contains('\n'))
+            ?.Value.Split('=')[0];
     }
 
     private static int ExplainUsage(ParseResult parsed, InvocationConfiguration configuration)
@@ -119,7 +119,11 @@ internal static class ToolRunner
         }
         else if (FindUnknownOption(parsed) is { } option)
         {
-            configuration.Error.WriteLine($"distdb: The option \"{option}\" is unknown.{Suggest(command, option)}");
+            configuration.Error.WriteLine(
+                command.Options.Any(known => known.Name == option || known.Aliases.Contains(option))
+                    ? $"distdb: Put {option} after the command, as in \"distdb {PathOf(parsed.CommandResult)}{option} ...\"."
+                    : $"distdb: The option \"{option}\" is unknown.{Suggest(command, option)}"
+            );
         }
         else
         {

@@ -16,6 +16,9 @@ internal static class ShellTool
             DefaultValueFactory = _ => "main",
         };
         var name = new Argument<string?>("database") { Description = "The same as --database", Arity = ArgumentArity.ZeroOrOne };
+
+        // sqlite3 takes SQL as its second argument. Without this, the parser would refuse that form without any advice.
+        var surplus = new Argument<string?>("sql") { Arity = ArgumentArity.ZeroOrOne, Hidden = true };
         var pattern = MatchingDatabases.CreateOption("Run the queries of -c in");
         var statements = new Option<string[]>("--command", "-c")
         {
@@ -48,6 +51,7 @@ internal static class ShellTool
         )
         {
             name,
+            surplus,
             database,
             pattern,
             statements,
@@ -59,6 +63,10 @@ internal static class ShellTool
             if (argument is not null && (argument.StartsWith('.') || argument.Any(char.IsWhiteSpace)))
             {
                 result.AddError($"'{argument}' is not a database name. Nothing was run; to run SQL or a command such as .tables, use -c.");
+            }
+            else if (result.GetValue(surplus) is { } sql)
+            {
+                result.AddError($"'{sql}' cannot follow the database. Nothing was run; to run SQL or a command such as .tables, use -c.");
             }
             else if (argument is not null && hasOption)
             {

@@ -96,9 +96,23 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
     [Theory]
     [InlineData("select 1")]
     [InlineData("-- a comment\nselect 1")]
+    [InlineData("--a=b\nselect 1")]
     [InlineData(".tables")]
-    public async Task The_shell_does_not_take_sql_for_a_database(string sql) =>
-        (await _shops.ShellAsync(WrongUsage, sql)).Should().Contain("use -c");
+    [InlineData("main", "select 1")]
+    public async Task The_shell_does_not_take_sql_as_an_argument(params string[] arguments) =>
+        (await _shops.ShellAsync(WrongUsage, arguments)).Should().Contain("use -c");
+
+    [Theory]
+    [InlineData("--url 127.0.0.1:1 status", "distdb status --url ...")]
+    [InlineData("-d shop shell", "distdb shell -d ...")]
+    [InlineData("--url=127.0.0.1:1 token list", "distdb token list --url ...")]
+    public async Task An_option_before_its_command_is_not_called_unknown(string command, string advice)
+    {
+        var result = await FakeCluster.RunToolAsync(command.Split(' '));
+
+        result.ExitCode.Should().Be(WrongUsage);
+        result.Error.Should().Contain(advice);
+    }
 
     [Fact]
     public async Task A_host_without_a_port_gets_the_base_port()
