@@ -275,8 +275,10 @@ public sealed class DelegatedLockTests
         var notices = cluster.Network.Drop(IsNotice);
         using var next = await BeginAsync(cluster[2], _immediate);
         notices.Remove();
+        (notices.Count > 0, transaction.IsOver).Should().Be((true, false));
 
-        await RunAsync(transaction, Insert);
+        // The repeated notice may arrive before or after the statement has ended.
+        _ = await transaction.RunAsync(ScenarioCluster.Sql(Insert), _limit, default);
         await Task.Delay(TimeSpan.FromMilliseconds(100), cluster.Time);
 
         transaction.Loss!.Detail.Should().Contain("--transaction-idle");

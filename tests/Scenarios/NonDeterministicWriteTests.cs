@@ -57,6 +57,9 @@ public sealed class NonDeterministicWriteTests
     {
         await using var cluster = await StartAsync(hasExtension: true);
         await DoAsync(cluster, 0, "b", "CREATE TABLE earlier AS SELECT 'acknowledged' AS note");
+
+        // With the whole log, node 0 could compute the lost file again, which the next test covers.
+        await OutrunAsync(cluster);
         using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
         {
             await LoseTieAsync(cluster);
