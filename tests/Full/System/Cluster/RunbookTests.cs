@@ -125,7 +125,7 @@ public sealed partial class RunbookTests : IAsyncDisposable
             case "The master is down":
                 _cluster.Master.Kill();
                 break;
-            case "An application waits at its start":
+            case "An application hangs at startup":
                 await WriteAsync("CREATE TABLE IF NOT EXISTS __EFMigrationsLock (Id INTEGER PRIMARY KEY, Timestamp TEXT)");
                 await WriteAsync("REPLACE INTO __EFMigrationsLock VALUES (1, '2026-01-01 12:00:00')");
                 break;
