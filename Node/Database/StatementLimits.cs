@@ -48,6 +48,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     private long _deadline = long.MaxValue;
     private CancellationToken _cancellation;
     private bool _isArmed;
+    private bool _isOfClient;
     private DatabaseOptions? _bounds;
     private byte* _stackStart;
     private long _usedBytes;
@@ -79,15 +80,18 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
         );
 
     /// <summary>The limits for allocations of the calling thread, or null.</summary>
-    public static StatementLimits? Current => _current;
+    public static StatementLimits? Current => _current is { IsBounded: true } limits ? limits : null;
+
+    /// <summary>
+    /// The limits of the calling thread's statement if it runs for a client, or null. This is independent of <see cref="Current"/>: the
+    /// node's own work on a backup can be bounded, while a transaction that is executed again after an interruption is not.
+    /// </summary>
+    public static StatementLimits? OfClient => _current is { _isOfClient: true } limits ? limits : null;
 
     /// <summary>Whether the statement has limits of memory and stack, so that it may fail for lack of them.</summary>
     public bool IsBounded => _bounds is not null;
 
-    /// <summary>Whether a client has sent the statement. The node's own work on backups and restores can have limits too.</summary>
-    public bool IsOfClient { get; private set; }
-
-    /// <summary>The largest size in bytes to which statements have extended the journal of savepoints since this was set to 0.</summary>
+    /// <summary>The largest size in bytes to which clients have extended the journal of savepoints since this was set to 0.</summary>
     public long JournalPeakBytes { get; set; }
 
     /// <summary>Set while an extension allocates. Beyond a limit, it gets the memory, and the statement fails.</summary>
@@ -139,10 +143,10 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <param name="limit">The time, or <see cref="Timeout.InfiniteTimeSpan"/>.</param>
     /// <param name="cancellation">Ends the time early.</param>
     /// <param name="bounds">The memory and stack for each of them; null for no limits.</param>
-    /// <param name="isOfClient">See <see cref="IsOfClient"/>.</param>
+    /// <param name="isOfClient">Whether they run for a client; see <see cref="OfClient"/>.</param>
     public void Set(TimeSpan limit, CancellationToken cancellation, DatabaseOptions? bounds = null, bool isOfClient = false)
     {
-        (_cancellation, _bounds, IsOfClient, _exhausted, _passedAt) = (cancellation, bounds, isOfClient, Resource.None, 0);
+        (_cancellation, _bounds, _isOfClient, _exhausted, _passedAt) = (cancellation, bounds, isOfClient, Resource.None, 0);
         _deadline =
             limit == Timeout.InfiniteTimeSpan
                 ? long.MaxValue
@@ -180,7 +184,7 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
         byte here;
         _stackStart = &here;
         _isArmed = true;
-        _current = _bounds is null ? null : this;
+        _current = this;
     }
 
     public void Disarm() => (_isArmed, _current) = (false, null);
@@ -222,16 +226,8 @@ internal sealed unsafe class StatementLimits(string? share, TimeProvider time)
     /// <param name="bytes">The bytes by which the journal grows.</param>
     /// <param name="fileBytes">Its new size.</param>
     /// <param name="disk">Its disk.</param>
-    public bool TryGrowJournal(long bytes, long fileBytes, DiskAccount disk)
-    {
-        if (bytes == 0)
-        {
-            return true;
-        }
-
-        JournalPeakBytes = Math.Max(JournalPeakBytes, fileBytes);
-        return FitsTemporary(fileBytes - (_journalBytes += bytes) - disk.Scale(FreeJournalBytes));
-    }
+    public bool TryGrowJournal(long bytes, long fileBytes, DiskAccount disk) =>
+        bytes == 0 || FitsTemporary(fileBytes - (_journalBytes += bytes) - disk.Scale(FreeJournalBytes));
 
     private bool FitsTemporary(long bytes)
     {

@@ -237,7 +237,7 @@ internal static unsafe class CountedVfs
         var mayWrite =
             state->IsForSorting
                 ? StatementLimits.Current?.TryResizeTemporary(newBytes, offset + count) != false
-                    && scope.TrySpendOnSorting(disk, newBytes, isOfClient: StatementLimits.Current is { IsOfClient: true })
+                    && scope.TrySpendOnSorting(disk, newBytes, isOfClient: StatementLimits.OfClient is not null)
             : state->Name == null
                 ? StatementLimits.Current?.TryGrowJournal(newBytes, offset + count, disk) != false
                     && scope.TrySpend(disk, newBytes, newBytes)
@@ -313,6 +313,10 @@ internal static unsafe class CountedVfs
         if (state->IsForSorting)
         {
             state->Vfs->Disk.CountSorting(bytes - state->Length);
+        }
+        else if (state->Name == null && StatementLimits.OfClient is { } limits)
+        {
+            limits.JournalPeakBytes = Math.Max(limits.JournalPeakBytes, bytes);
         }
 
         state->Length = bytes;

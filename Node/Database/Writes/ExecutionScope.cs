@@ -31,6 +31,9 @@ internal sealed record ExecutionScope(ExecutionMode Mode, WriteRights Rights, Ti
     /// <summary>Whether they belong to an interactive transaction, where each one can fail alone, and has its own random numbers.</summary>
     public bool IsInteractive { get; private init; }
 
+    /// <summary>Whether they run for a client instead of the log, so that their temporary files must leave room for backups.</summary>
+    public bool IsOfClient { get; init; } = Mode != ExecutionMode.Replay;
+
     /// <summary>Whether their rows are returned.</summary>
     public bool CollectsRows { get; private init; }
 

@@ -221,8 +221,8 @@ internal sealed class StatementExecutor(
         }
         else
         {
-            var isOfClient = scope.Mode != ExecutionMode.Replay;
-            connection.Limit.Set(scope.Limit, scope.Rights.Interruption, isOfClient ? options : null, isOfClient);
+            var bounds = scope.Mode == ExecutionMode.Replay ? null : options;
+            connection.Limit.Set(scope.Limit, scope.Rights.Interruption, bounds, scope.IsOfClient);
         }
     }
 

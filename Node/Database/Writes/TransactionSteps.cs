@@ -60,9 +60,8 @@ internal sealed class TransactionSteps(Connection connection, WriterTransaction 
     /// <summary>Executes the statements for the log on the content on which they have succeeded before.</summary>
     private Failure? Repeat(TransactionJournal transaction, WriteRights rights)
     {
-        using var scope = statements.Open(
-            ExecutionScope.Replay(needsRows: false, rights.Interruption).For(transaction.Context, transaction.Protocol)
-        );
+        var replay = ExecutionScope.Replay(needsRows: false, rights.Interruption) with { IsOfClient = true };
+        using var scope = statements.Open(replay.For(transaction.Context, transaction.Protocol));
         long rowsAffected = 0;
         foreach (var (i, statement) in transaction.Statements.Index())
         {

@@ -107,7 +107,35 @@ public sealed class SmallDiskTests
     }
 
     [Fact]
-    public async Task The_journal_of_savepoints_is_limited_and_deleted_by_a_rollback()
+    public async Task A_transaction_that_continues_cannot_take_back_the_room_that_another_one_has_now()
+    {
+        await using var cluster = ProcessCluster.Create(0, _ => ["--host", "127.0.0.1", "--transaction-idle", "60s"]);
+        var node = cluster.Master;
+        using var disk = SmallDisk.Mount(FolderOf(node), 128 << 10);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        (await node.ExecAsync("CREATE TABLE t AS SELECT 1 AS a")).IsOk.Should().BeTrue();
+        (await node.ExecAsync("CREATE DATABASE other")).IsOk.Should().BeTrue();
+        await using var first = new DistDbConnection($"Servers={node.Address}");
+        await using var second = new DistDbConnection($"Servers={node.Address};Database=other");
+
+        await FillAsync(first);
+        await InterruptAsync(node);
+        await FillAsync(second);
+
+        (await Assert.ThrowsAsync<DistDbException>(() => RunAsync(first, "SELECT a FROM t"))).Code.Should().Be("disk_full");
+
+        static async Task FillAsync(DistDbConnection tenant)
+        {
+            await tenant.OpenAsync();
+            await RunAsync(tenant, "BEGIN CONCURRENT; CREATE TEMP TABLE scratch AS " + Rows(32, "zeroblob(1000000) AS b"));
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_journal_of_savepoints_is_limited_and_deleted_by_a_rollback(bool isInterrupted)
     {
         string[] options = ["--host", "127.0.0.1", "--max-database", "6000000", "--transaction-idle", "60s"];
         await using var cluster = ProcessCluster.Create(0, _ => options);
@@ -122,6 +150,12 @@ public sealed class SmallDiskTests
 
         // Each savepoint keeps another copy of the table.
         await UpdateAsync(savepointCount: 10);
+        if (isInterrupted)
+        {
+            await InterruptAsync(node);
+            await RunAsync(tenant, "SELECT max(a) FROM t");
+        }
+
         var freeBytes = drive.AvailableFreeSpace;
         await RunAsync(tenant, "ROLLBACK");
         await Wait.UntilAsync("the journal is deleted", () => drive.AvailableFreeSpace > freeBytes + 30_000_000);
@@ -130,7 +164,7 @@ public sealed class SmallDiskTests
 
         async Task UpdateAsync(int savepointCount)
         {
-            await RunAsync(tenant, "BEGIN IMMEDIATE");
+            await RunAsync(tenant, "BEGIN CONCURRENT");
             for (var i = 0; i < savepointCount; i++)
             {
                 await RunAsync(tenant, $"SAVEPOINT s{i}; UPDATE t SET a = {i + 2}");
@@ -208,6 +242,15 @@ public sealed class SmallDiskTests
 
     private static string Rows(int count, string columns) =>
         $"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT {count}) SELECT {columns} FROM n";
+
+    /// <summary>Uses the writer of <c>main</c> without changing anything, so that open transactions must be executed again.</summary>
+    private static async Task InterruptAsync(ProcessNode node)
+    {
+        await using var connection = new DistDbConnection($"Servers={node.Address}");
+        await connection.OpenAsync();
+        await RunAsync(connection, "BEGIN CONCURRENT; UPDATE t SET a = -1 WHERE rowid = 1");
+        await RunAsync(connection, "ROLLBACK");
+    }
 
     private static async Task RunAsync(DistDbConnection connection, string sql)
     {
