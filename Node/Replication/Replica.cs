@@ -189,6 +189,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Log,
                 Health,
                 Copies,
+                replayed,
                 _differences,
                 Directory,
                 Scheduler,

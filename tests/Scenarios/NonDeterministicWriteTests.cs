@@ -235,6 +235,31 @@ public sealed class NonDeterministicWriteTests
     }
 
     [Scenario]
+    public async Task A_node_that_has_ended_a_tie_while_the_others_found_a_majority_needs_only_one_copy()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        using var others = cluster.Network.Hold(letter => letter is { To: 0, Message: ReplayVote } or { Message: SnapshotChunk });
+        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() = 0)");
+        await cluster.UntilAsync(
+            () => cluster.Messages.Count(message => message.Contains("a majority observed the same result")) == 2,
+            "the followers have overruled the leader"
+        );
+
+        // Node 0 gets the votes as they were just before a comparison confirmed that one follower's file is more than a copy.
+        foreach (var letter in others.Matched.Where(letter => letter.Message is ReplayVote).DistinctBy(letter => letter.From).ToList())
+        {
+            cluster.Network.Inject(letter with { Message = (ReplayVote)letter.Message with { Origin = 1, IsDecided = false } });
+        }
+
+        await cluster.UntilAsync(() => cluster.Messages.Any(IsEndOfTie), "node 0 has ended the tie");
+        others.Release();
+        await Task.Delay(TimeSpan.FromSeconds(10), cluster.Time);
+
+        cluster.Messages.Count(message => message.Contains("the copy is installed")).Should().Be(1);
+        await RequireHealedAsync(cluster, "b", 100);
+    }
+
+    [Scenario]
     public async Task A_vote_ends_with_the_drop_of_its_database()
     {
         await using var cluster = await StartAsync(hasExtension: true);

@@ -11,6 +11,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
     public const ulong AsRecorded = 0;
 
     private readonly Lock _lock = new();
+    private readonly HashSet<long> _outranked = [];
     private Dictionary<long, ulong> _overruled = [];
     private HashSet<long> _upheld = [];
     private LogIndex _since;
@@ -48,6 +49,22 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
         }
     }
 
+    /// <summary>
+    /// A copy has replaced the file that lost the vote about an entry. If this node had decided that vote at the same time as the winner,
+    /// its decision does not describe the copy. If it kept reporting that decision, every further copy would lose the vote again.
+    /// <para>The decision stays on disk. If the vote is still open after a restart, that costs only one more copy.</para>
+    /// </summary>
+    public void WithdrawDecision(LogIndex index)
+    {
+        lock (_lock)
+        {
+            if (DecisionAt(index) is not null)
+            {
+                _outranked.Add(index.Value);
+            }
+        }
+    }
+
     /// <summary>The effect that a majority saw, if an applied entry has another one than its leader recorded; otherwise null.</summary>
     public ulong? OverruledAt(LogIndex index)
     {
@@ -78,7 +95,7 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
         var divergence = file.Divergence?.Index == index ? file.Divergence : null;
         lock (_lock)
         {
-            decided = OverruledAt(index) ?? (_upheld.Contains(index.Value) ? AsRecorded : null);
+            decided = DecisionAt(index);
             effect =
                 divergence is not null ? divergence.Effect
                 : !isApplied || file.Divergence?.Index < index ? null
@@ -105,6 +122,10 @@ internal sealed class LocalReplayResults(ReplicaPosition position, HealthMonitor
             : isApplied && !(file.Divergence?.Index <= index) && At(database, index) is null ? VoteKind.Copied
             : null;
     }
+
+    /// <summary>The effect that this node knows to have won, or null. The caller holds the lock.</summary>
+    private ulong? DecisionAt(LogIndex index) =>
+        _outranked.Contains(index.Value) ? null : OverruledAt(index) ?? (_upheld.Contains(index.Value) ? AsRecorded : null);
 
     private static bool IsAfterLostVote(FileHealth file, LogIndex index) => file.IsSuperseded && file.LostVoteAt < index;
 }

@@ -22,6 +22,7 @@ internal sealed partial class RepairCoordinator(
     RaftStorage log,
     HealthMonitor health,
     CopyRecords copies,
+    LocalReplayResults replayed,
     DifferenceRecords differences,
     MemberDirectory directory,
     WriteScheduler scheduler,
@@ -495,6 +496,8 @@ internal sealed partial class RepairCoordinator(
         {
             verifier.Demand();
         }
+
+        replayed.WithdrawDecision(old.LostVoteAt);
 
         // An outdated cluster's file serves until the moment when the snapshot replaces it.
         health.Update(name, file => (snapshot.IsOfCluster ? file.FoundOutdated("", Now) : file).Installed(snapshot.IsConfirmed));
