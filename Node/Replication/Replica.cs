@@ -354,6 +354,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 },
                 Raft.LeasedIndexAsync,
                 Staleness.Measure,
+                CommitGroups.Flush,
                 options.RequestTimeout,
                 time
             );

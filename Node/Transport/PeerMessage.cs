@@ -322,7 +322,8 @@ internal sealed record TransactionStart(string Database, Caller Caller, Transact
 internal record LockGrant(LogIndex Position, TransactionContext Context);
 
 /// <summary>What only the leader knows about a transaction, and the next leader needs to resume it (docs/adr/0055).</summary>
-/// <param name="Position">The entry up to which the leader had applied the database at its last statement. A later restore ends it.</param>
+/// <param name="Position">The entry up to which the leader had applied the database at its last statement. A later restore ends it, and so
+/// does any later write if it has the write lock. In the response to the resumption of a group's heir, the database's last entry.</param>
 /// <param name="Context">The transaction's time and seed.</param>
 /// <param name="HasWriteLock">Whether other writers wait for it.</param>
 /// <param name="Master">The master if the client has sent one of the statements to it; otherwise null.</param>

@@ -70,7 +70,7 @@ public sealed class CommitGroupTests
 
         (await ReadAsync(member, Count)).Should().Be(3);
         (await ReadAsync(concurrent, Count)).Should().Be(2);
-        (await cluster.TokensAsync(0, isStrong: true)).Should().HaveCount(2);
+        (await cluster.TokensAsync(0)).Should().HaveCount(2);
         (await ReadAsync(member, Count)).Should().Be(3, "its predecessor is executed again");
 
         await RunAsync(member, Insert("second"));
@@ -189,18 +189,6 @@ public sealed class CommitGroupTests
 
         stream.IsAutocommit.Should().BeTrue();
         await waiting;
-    }
-
-    [Scenario]
-    public async Task Member_that_has_seen_nothing_does_not_depend_on_its_group()
-    {
-        await using var cluster = await ScenarioCluster.StartAsync();
-        var (commit, member) = await FormAsync(cluster[1], Insert("lost"));
-        Falsify(cluster, commit => commit.Command.Group is GroupPlace.First);
-
-        Done(await member.CommitAsync(_limit, default));
-
-        Failed(await commit);
     }
 
     [Scenario]
@@ -432,7 +420,7 @@ public sealed class CommitGroupTests
         (await rollback).Should().Be(TransactionJournal.PredecessorLost);
     }
 
-    private static string Insert(string token) => $"INSERT INTO w(token) VALUES ('{token}')";
+    internal static string Insert(string token) => $"INSERT INTO w(token) VALUES ('{token}')";
 
     private static async Task<ScenarioCluster> StartWithTablesAsync()
     {
@@ -444,7 +432,7 @@ public sealed class CommitGroupTests
     }
 
     /// <summary>Gives some commits of groups a wrong result, which is how a file that silently differs looks to the leader.</summary>
-    private static void Falsify(ScenarioCluster cluster, Func<ForwardedWrite, bool> which) =>
+    internal static void Falsify(ScenarioCluster cluster, Func<ForwardedWrite, bool> which) =>
         cluster.Network.Sending += letter =>
         {
             foreach (var commit in letter.Message is ForwardedWrite first ? first.Successors.Prepend(first).Where(which) : [])
@@ -455,7 +443,7 @@ public sealed class CommitGroupTests
         };
 
     /// <summary>Commits a write while another transaction waits. Returns that commit, and the other transaction with the lock.</summary>
-    private static async Task<(Task<WriteResult> Commit, Transaction Member)> FormAsync(ClusterNode node, string write)
+    internal static async Task<(Task<WriteResult> Commit, Transaction Member)> FormAsync(ClusterNode node, string write)
     {
         var first = await BeginAsync(node, _immediate, write);
         var member = BeginAsync(node, _immediate);
@@ -489,7 +477,7 @@ public sealed class CommitGroupTests
         (await cluster.TokensAsync(1)).Should().Equal(Enumerable.Range(0, count).Select(number => $"{number}"));
     }
 
-    private static async Task<Transaction> BeginAsync(ClusterNode node, TransactionOptions options, string? write = null)
+    internal static async Task<Transaction> BeginAsync(ClusterNode node, TransactionOptions options, string? write = null)
     {
         var transaction = node.Transactions.Open(options, out _)!;
         (await transaction.BeginAsync(_limit, default)).Should().BeNull();
@@ -497,13 +485,13 @@ public sealed class CommitGroupTests
         return transaction;
     }
 
-    private static async Task<StatementResult> RunAsync(Transaction transaction, string sql)
+    internal static async Task<StatementResult> RunAsync(Transaction transaction, string sql)
     {
         var outcome = await transaction.RunAsync(ScenarioCluster.Sql(sql), _limit, default);
         outcome.Failure.Should().BeNull();
         return outcome.Result!;
     }
 
-    private static async Task<long> ReadAsync(Transaction transaction, string sql) =>
+    internal static async Task<long> ReadAsync(Transaction transaction, string sql) =>
         (await RunAsync(transaction, sql)).Rows!.Rows.Single()[0].Integer;
 }

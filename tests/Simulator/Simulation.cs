@@ -785,15 +785,16 @@ internal sealed class Simulation
             await InterruptAsync(interrupted, interrupted.Name);
         }
 
-        var hasRoom = _cluster.Settings.Replication is { Transactions.CountMax: >= 10, Writes.PendingWritesMax: >= 10 };
-        for (var part = 0; hasRoom && part < InterruptedGroup.PartCount; part++)
+        var hasGroups =
+            _cluster.Settings.Replication is { Transactions: { CountMax: >= 10, GroupCommit.Ticks: > 0 }, Writes.PendingWritesMax: >= 10 };
+        for (var part = 0; hasGroups && part < InterruptedGroup.PartCount; part++)
         {
             Announce("Groups of transactions are interrupted.");
             var groups = new InterruptedGroup(_cluster, part, () => Leader);
             await InterruptAsync(groups, groups.Name);
         }
 
-        if (hasRoom && Random.Next(2) == 0)
+        if (hasGroups && Random.Next(2) == 0)
         {
             await ChangeBalanceAsync(isForGroup: true);
             await RecoverAsync();

@@ -61,6 +61,7 @@ internal sealed record SimulationSettings
                     Idle = TimeSpan.FromSeconds(random.Pick(1, 5)),
                     CountMax = random.Pick(2, 1000, 1000),
                     Lifetime = TimeSpan.FromSeconds(40),
+                    GroupCommit = random.Next(6) == 0 ? TimeSpan.Zero : new TransactionLimits().GroupCommit,
                 },
                 Offline = new() { BatchWritesMax = random.Pick(2, 512), ContinuesAfterConflict = random.Next(2) == 0 },
                 Writes = new()

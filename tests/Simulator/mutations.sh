@@ -15,12 +15,16 @@ cp -r tests/Full/bin/Release/net10.0 sound
 names=" $* "
 missed=0
 
-mutate() { # name, file relative to Node, code, its replacement
+mutate() { # name, file relative to Node, pairs of code and its replacement
   [[ $names == "  " || $names == *" $1 "* ]] || return 0
-  local original output seed
+  local original mutated output seed i
   original=$(<"Node/$2")
-  [[ $original == *"$3"* ]] || { echo "$1: Node/$2 no longer contains: $3" >&2; exit 1; }
-  printf '%s\n' "${original/"$3"/"$4"}" >"Node/$2"
+  mutated=$original
+  for ((i = 3; i < $#; i += 2)); do
+    [[ $mutated == *"${!i}"* ]] || { echo "$1: Node/$2 no longer contains: ${!i}" >&2; exit 1; }
+    mutated=${mutated/"${!i}"/"${@:i+1:1}"}
+  done
+  printf '%s\n' "$mutated" >"Node/$2"
   dotnet build Node -c Release -p:BuildConsole=false -p:TreatWarningsAsErrors=false --no-restore --verbosity quiet --nologo >build.log ||
     { cat build.log; exit 1; }
   printf '%s\n' "$original" >"Node/$2"
@@ -84,7 +88,8 @@ mutate outdated-number-executed Database/Writes/IdempotencyStore.cs 'number > la
 
 # Broken rules of the delegated lock.
 transactions=Replication/Transactions
-mutate lock-delegated-on-entry $transactions/LeaderTransactions.cs 'waiting.Request!.RequestsLock' 'false'
+mutate lock-delegated-on-entry $transactions/LeaderTransactions.cs '|| waiting.Request!.Statement is null' \
+  '|| waiting.Request is { Statement: null, RequestsLock: false }'
 mutate delegated-lock-not-exclusive $transactions/LeaderTransactions.cs '|| request.RequestsLock' ''
 mutate lost-lock-commits $transactions/LeaderTransactions.cs 'Expire(transaction, timeout);' \
   'if (transaction.Stage is Delegated) queue.ReleaseLock(transaction); else Expire(transaction, timeout);'
@@ -117,8 +122,9 @@ mutate group-after-other-write Replication/Writes/BatchExecutor.cs 'batch.Succee
   'true || databases.PositionOf'
 mutate member-without-predecessor Replication/Writes/BatchExecutor.cs ': batch.Succeeded.LastOrDefault()' \
   ': true || batch.Succeeded.LastOrDefault()'
-mutate rollback-does-not-wait $transactions/Transaction.cs 'return _predecessors is null' 'return true'
-mutate reader-does-not-wait $transactions/Transaction.cs 'return AwaitPredecessorsAsync(commit.Limit, cancellationToken);' \
+mutate rollback-does-not-wait $transactions/Transaction.cs 'return _passed is { Settled: var settled }' \
+  'return _passed is { Settled: var settled } && false'
+mutate reader-does-not-wait $transactions/Transaction.cs 'return AwaitPredecessorsAsync(settled, commit.Limit, cancellationToken);' \
   'return Task.FromResult<WriteResult>(new WriteResult.Done(default, []));'
 mutate error-from-lost-row $transactions/DelegatedLocks.cs 'delegated.Passed is not null || ' ''
 mutate group-outlives-suspension $writer 'withPredecessors: isOnGroup' 'withPredecessors: false'
@@ -131,6 +137,14 @@ mutate heir-not-named $transactions/CommitGroup.cs 'first.Position.Value, _holde
 mutate heir-before-group Replication/Writes/WriteQueue.cs '(other.FollowsGroup || (!one.FollowsGroup && ' '(!other.FollowsGroup && ('
 mutate old-leader-not-awaited $transactions/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ''
 mutate successor-of-overruled Database/Writes/OverruledEntry.cs 'if (MayFollowLostMember(i))' 'if (i < 0)'
+
+# Broken rules for what a lock holder sees on other connections.
+mutate read-ignores-group $transactions/CommitGroup.cs 'owner.Add(first.Start.Database, this);' ''
+mutate lock-given-on-entry $transactions/LeaderTransactions.cs 'AnswerExecuted(transaction, outcome, entry);' \
+  'AnswerExecuted(transaction, outcome, request.Statement is null ? null : entry);' \
+  '|| waiting.Request!.Statement is null' '|| waiting.Request!.RequestsLock || waiting.Request.Resumption is not null'
+mutate overtaken-holder-commits $transactions/TransactionExecutor.cs '&& HasLostLock(start, point)' '&& false'
+mutate overtaken-heir-commits $transactions/Transaction.cs 'reply.Point!.Position <= (entry ?? granted)' 'true'
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'

@@ -44,8 +44,8 @@ internal sealed class HranaBackend(
     public LogIndex AcknowledgedOf(string database) => position.AcknowledgedOf(database);
 
     /// <summary>Waits until a database has all writes that any node has acknowledged. Returns null, or why that is not possible.</summary>
-    public ValueTask<Failure?> CatchUpAsync(string database, bool mayUseLease, HranaRequest request) =>
-        barrier.WaitAsync(database, new(IsStrong: true) { MayUseLease = mayUseLease }, timeouts.NewDeadline(), request.Cancellation);
+    public ValueTask<Failure?> CatchUpAsync(string database, ReadConsistency consistency, HranaRequest request) =>
+        barrier.WaitAsync(database, consistency with { IsStrong = true }, timeouts.NewDeadline(), request.Cancellation);
 
     /// <summary>Reads all rows of a query outside of a transaction, and records it in the query history.</summary>
     /// <param name="asOf">See <see cref="WriteCommand.AsOf"/>.</param>

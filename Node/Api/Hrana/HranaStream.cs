@@ -787,13 +787,14 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             ? control is { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.Immediate }
             : statement is { IsOfSession: false, IsRead: true };
         var isStrong = readsHere && _transaction is null && request.Consistency.IsStrong;
-        return UnknownOutcome ?? await CatchUpAsync(request, isStrong);
+        return UnknownOutcome ?? await CatchUpAsync(request, isStrong, isForBegin: statement.Control is not null);
     }
 
     /// <summary>Waits until this node has all that the stream has seen on other nodes, such as its own writes.</summary>
     /// <param name="isStrong">Whether to wait also for the acknowledged writes of all other clients.</param>
+    /// <param name="isForBegin">See <see cref="ReadConsistency.IgnoresGroup"/>.</param>
     /// <returns>Null, or why that is not possible.</returns>
-    private async ValueTask<Failure?> CatchUpAsync(HranaRequest request, bool isStrong)
+    private async ValueTask<Failure?> CatchUpAsync(HranaRequest request, bool isStrong, bool isForBegin = false)
     {
         var isBehind = _seen > backend.AcknowledgedOf(Database.Value);
         if (!isBehind && !isStrong)
@@ -803,7 +804,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
         // Waiting for the index itself would never end in a cluster that was restored to an earlier one. That a stream sees its own
         // writes must not depend on clocks.
-        var failure = await backend.CatchUpAsync(Database.Value, request.Consistency.MayUseLease && !isBehind, request);
+        var consistency = new ReadConsistency { MayUseLease = request.Consistency.MayUseLease && !isBehind, IgnoresGroup = isForBegin };
+        var failure = await backend.CatchUpAsync(Database.Value, consistency, request);
         if (failure is null)
         {
             _seen = LogIndex.Zero;
@@ -855,6 +857,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             {
                 Database = Database.Value,
                 Mode = begin.Mode,
+                IsStrong = request.Consistency.IsStrong,
+                MayUseLease = request.Consistency.MayUseLease,
                 Client = request.Client,
                 Token = request.Access.Token,
                 AsOf = AsOf,

@@ -18,6 +18,7 @@ namespace DistDb.Node.Replication.Reads;
 /// <param name="findLeasedIndex">Returns such an index if this node's lease gives one at once; otherwise null.</param>
 /// <param name="leasedIndex">Waits for such an index, for a read that may use a lease.</param>
 /// <param name="staleness">Returns how old this node's data can be; null if that is unknown.</param>
+/// <param name="flushGroup">Makes a database's commit group send its commits, and waits for their result; null without a group.</param>
 /// <param name="waitMax">How long a read waits for other nodes, however late its deadline is, so that its client can try another
 /// one.</param>
 /// <param name="time">The clock.</param>
@@ -30,6 +31,7 @@ internal sealed class ReadBarrier(
     Func<LogIndex?> findLeasedIndex,
     Func<CancellationToken, Task<LogIndex>> leasedIndex,
     Func<TimeSpan?> staleness,
+    Func<string, Task?> flushGroup,
     TimeSpan waitMax,
     TimeProvider time
 )
@@ -52,6 +54,15 @@ internal sealed class ReadBarrier(
         if (await AdmitAsync(database, deadline, cancellationToken) is { } refusal)
         {
             return refusal;
+        }
+
+        if (
+            consistency is { IsStrong: true, IgnoresGroup: false }
+            && database is not null
+            && await WaitForGroupAsync(database, deadline, cancellationToken) is { } unsettled
+        )
+        {
+            return unsettled;
         }
 
         if (scheduler.EndDelay(database) is var (delayed, until))
@@ -90,6 +101,31 @@ internal sealed class ReadBarrier(
                     $"This node's data may be older than \"max_staleness_ms\" allows, and newer data is not available. {failure.Detail}",
             }
             : failure;
+    }
+
+    /// <summary>
+    /// Waits for the commits that have passed a database's write lock on to another transaction of this node. They are not acknowledged
+    /// yet, but that transaction's client expects to see them on all its connections, as it would in a file (ADR 58).
+    /// </summary>
+    /// <returns>Null, or why they have no result in time.</returns>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async ValueTask<Failure?> WaitForGroupAsync(string database, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (flushGroup(database) is not { } settled)
+        {
+            return null;
+        }
+
+        using var timeout = deadline.Earlier(time.DeadlineAfter(waitMax)).CancelAfter(cancellationToken, availability.Stopped);
+        await settled.WaitAsync(timeout.Token).SuppressThrowing();
+        cancellationToken.ThrowIfCancellationRequested();
+        return settled.IsCompleted ? null
+            : availability.Stopped.IsCancellationRequested ? NodeAvailability.Stopping
+            : new(
+                FailureCode.NoQuorum,
+                $"The read must see the transactions that this node is committing, and they have no result yet: "
+                    + $"{availability.DescribeQuorum()} Use consistency \"local\" to read what this node has."
+            );
     }
 
     /// <summary>Why this node does not serve a database, or null. Waits a moment if that is only outdated.</summary>

@@ -120,6 +120,14 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
         }
     }
 
+    /// <summary>Closes the group, so that it sends its commits at once.</summary>
+    /// <returns>The result of the first commit. Those of the others that succeed are in the same entry.</returns>
+    public Task<WriteResult> FlushAsync()
+    {
+        Close();
+        return ResultAsync(0);
+    }
+
     /// <summary>Waits until the group is closed, and then sends all its commits.</summary>
     /// <param name="writes">Sends them.</param>
     /// <param name="prepare">Returns the commit of the first transaction, or why that has ended.</param>
@@ -149,6 +157,7 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
         finally
         {
             _submitted.TrySetResult(null);
+            owner.Remove(first.Start.Database, this);
         }
     }
 
@@ -186,6 +195,9 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
         // All members have the same time, which the leader also gives their entry.
         var context = new TransactionContext(request.Transaction, first.Content.Context.TimeMs, owner.Runtime.NextRandom());
         (_holder, _count) = (request.Transaction, _count + 1);
+
+        // This must come before the answer, because the client may read on another connection as soon as it has the lock.
+        owner.Add(first.Start.Database, this);
         answer.SetResult(
             new(term, request.Transaction, request.Number, IsOver: false, null, null)
             {

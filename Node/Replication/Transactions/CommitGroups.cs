@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -7,7 +8,10 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>Decides when the transactions of this node form a <see cref="CommitGroup"/> (docs/adr/0056). Thread safe.</summary>
+/// <summary>
+/// Decides when the transactions of this node form a <see cref="CommitGroup"/> (docs/adr/0056), and knows the groups for which reads must
+/// wait (docs/adr/0058). Thread safe.
+/// </summary>
 /// <param name="queue">The writes that wait at this node if it is the leader.</param>
 internal sealed class CommitGroups(
     TransactionLimits limits,
@@ -30,6 +34,10 @@ internal sealed class CommitGroups(
 
     private readonly ExpiringNames _paused = new(runtime.Time);
     private readonly ExpiringNames _contended = new(runtime.Time);
+
+    // The latest group of each database, until its commits have a result. An earlier group needs no place here: the leader has granted the
+    // lock again since then, so that group is either committed or can no longer be.
+    private readonly ConcurrentDictionary<string, CommitGroup> _unsettled = [];
 
     /// <inheritdoc cref="NodeRuntime"/>
     public NodeRuntime Runtime => runtime;
@@ -96,6 +104,16 @@ internal sealed class CommitGroups(
 
         return waiting;
     }
+
+    /// <summary>A group passes its lock on. From now on, reads wait for its commits.</summary>
+    public void Add(string database, CommitGroup group) => _unsettled[database] = group;
+
+    /// <summary>The commits of a group have a result.</summary>
+    public void Remove(string database, CommitGroup group) => _unsettled.TryRemove(new(database, group));
+
+    /// <summary>Makes a database's group send its commits at once.</summary>
+    /// <returns>Completes when they have a result; null if there is no group.</returns>
+    public Task? Flush(string database) => _unsettled.TryGetValue(database, out var group) ? group.FlushAsync() : null;
 
     /// <summary>A commit has failed on which other members depended.</summary>
     public void Pause(string database) => _paused.Add(database, _pause);

@@ -491,7 +491,7 @@ internal sealed class LeaderTransactions(
                 NoteConflict(transaction, outcome.Failure);
                 if (transaction.Stage is not Ended)
                 {
-                    AnswerExecuted(transaction, outcome, request.Statement is null ? null : entry);
+                    AnswerExecuted(transaction, outcome, entry);
                 }
             });
         }
@@ -529,22 +529,20 @@ internal sealed class LeaderTransactions(
             case Withheld { Entry.Stage: EntryStage.RolledBack }:
                 Answer(transaction, null, EntryLost, isOver: true);
                 break;
-            case Withheld { Outcome: var outcome, Entry.Stage: not EntryStage.Executed }:
+            case Withheld { Outcome: var outcome, Entry: { Stage: not EntryStage.Executed, Index: var index } }:
+                transaction.Applied = LogIndex.Max(transaction.Applied, index);
                 Answer(transaction, outcome.Result, outcome.Failure, outcome.IsOver);
                 break;
         }
     }
 
     /// <summary>
-    /// The write lock is not delegated during an open entry, because the file's position does not include that yet. Nor is a transaction
-    /// resumed then, because its statements would get too little time.
+    /// A request without a statement takes the write lock or resumes a transaction, and waits for the end of an open entry. Otherwise its
+    /// client would have the lock while its other connections cannot see that entry yet, and could overwrite it (docs/adr/0058).
     /// </summary>
     private bool MayRun(LeaderTransaction transaction, bool isOnEntry) =>
         transaction.Stage is Waiting waiting
-        && !(
-            isOnEntry
-            && (waiting.IsPostponed || waiting.Request!.RequestsLock || waiting.Request.Resumption is not null || transaction.IsLong)
-        )
+        && !(isOnEntry && (waiting.IsPostponed || waiting.Request!.Statement is null || transaction.IsLong))
         && _byDatabase[transaction.Start.Database].LockHolder is var holder
         && (holder == transaction || !(transaction.NeedsWriteLock || holder is { IsLong: true } || _conflicts.MustWait(transaction)));
 
@@ -705,7 +703,10 @@ internal sealed class LeaderTransactions(
     {
         var (start, content) = (transaction.Start, transaction.Content ?? Begin(transaction, request.Resumption));
         (content.HasWriteLock, transaction.Position) = (hasWriteLock, new(databases.PositionOf(start.Database)));
-        transaction.Applied = LogIndex.Max(transaction.Position, position.AppliedOf(start.Database));
+
+        // The heir of a group gets the database's last entry itself, because only its node knows whether that is the group's entry.
+        var isHeir = request.Resumption is { Point.FollowsGroup: true };
+        transaction.Applied = isHeir ? transaction.Position : LogIndex.Max(transaction.Position, position.AppliedOf(start.Database));
         return executor.Execute(start, transaction.Origin, content, request, transaction.RequestDeadline.Remaining, interruption);
     }
 

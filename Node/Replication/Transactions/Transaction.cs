@@ -71,7 +71,7 @@ internal abstract record TransactionPlace
 /// and only <see cref="Move"/> changes that. Its <see cref="TransactionPlace"/> says where its statements run, and until the transaction
 /// ends, only <see cref="Relocate"/> and <see cref="Resume"/> change that.
 /// <para>Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>,
-/// <see cref="FollowLeader"/>, <see cref="ReportProgress"/> and <see cref="FindTimeout"/>.</para>
+/// <see cref="FollowLeader"/>, <see cref="ReportProgress"/>, <see cref="WaitForGroupAsync"/> and <see cref="FindTimeout"/>.</para>
 /// </summary>
 internal sealed class Transaction(
     Guid id,
@@ -119,8 +119,8 @@ internal sealed class Transaction(
     private TransactionHistory? _history;
     private long _historyBytes;
 
-    // If it has seen uncommitted rows of its group, and the leader has not repeated its results since: see PassedGrant.Settled.
-    private Task<LogIndex?>? _predecessors;
+    // The write lock that it has got from a group, until the leader has resumed it after that group; otherwise null.
+    private PassedGrant? _passed;
 
     // The database that it belongs to; null until this node has it.
     private DatabaseId? _database;
@@ -155,8 +155,11 @@ internal sealed class Transaction(
     /// <summary>Whether the transaction has ended.</summary>
     public bool IsOver => _stage is not (Open or Committing);
 
-    /// <summary>Whether its results may show rows that are never committed, so that even its rollback can fail.</summary>
-    public bool IsTentative => _predecessors is not null;
+    /// <summary>
+    /// Whether it has got the write lock ahead of earlier commits. Its results may show rows that are never committed, so even its rollback
+    /// can fail.
+    /// </summary>
+    public bool IsTentative => _passed is not null;
 
     /// <summary>Whether its client has sent nothing for <see cref="TransactionLimits.Idle"/>.</summary>
     internal bool IsIdle => _progress is { IsRunning: false, Since: var since } && owner.Time.GetElapsedTime(since) > owner.Limits.Idle;
@@ -175,6 +178,8 @@ internal sealed class Transaction(
 
     /// <summary>How much later the leader may respond to the first write, because it repeats the reads from the snapshot.</summary>
     private TimeSpan ReadCheckTime => _basis is null ? TimeSpan.Zero : CommitTimeFactor * _readTime;
+
+    private ReadConsistency Consistency => new(options.IsStrong, options.MinIndex) { MayUseLease = options.MayUseLease };
 
     /// <summary>
     /// Begins the transaction: waits for the write lock or takes a snapshot. A deferred transaction takes it at its first statement.
@@ -209,7 +214,7 @@ internal sealed class Transaction(
         if (options.IsStrong || options.MinIndex > position.AppliedOf(options.Database))
         {
             Enter(isRunning: true, "BEGIN");
-            var consistency = new ReadConsistency(options.IsStrong, options.MinIndex) { MayUseLease = options.MayUseLease };
+            var consistency = Consistency with { IgnoresGroup = options.Mode != TransactionMode.ReadOnly };
             var behind = await EndIfThrownAsync(barrier.WaitAsync(options.Database, consistency, deadline, cancellationToken).AsTask());
             Enter(isRunning: false, "BEGIN");
             if (behind is not null)
@@ -276,6 +281,11 @@ internal sealed class Transaction(
             leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true });
         }
     }
+
+    /// <summary>Waits until the commits before it are visible on every node. Any thread may call this, also during a statement.</summary>
+    /// <inheritdoc cref="ReadBarrier.WaitForGroupAsync" path="/returns"/>
+    public ValueTask<Failure?> WaitForGroupAsync(TimeSpan limit, CancellationToken cancellationToken) =>
+        barrier.WaitForGroupAsync(options.Database, owner.Time.DeadlineAfter(limit), cancellationToken);
 
     /// <summary>Reports a delegated lock's activity to the leader, which sees no statements but enforces the time limits.</summary>
     internal void ReportProgress()
@@ -438,6 +448,11 @@ internal sealed class Transaction(
             return ApplySavepoint(control) is { } unknown ? new(null, SqliteErrors.Rejected(unknown)) : new(new(0, 0, null), null);
         }
 
+        if (await WaitBeforeFirstReadAsync(statement, deadline, cancellationToken) is { } behind)
+        {
+            return Over(behind);
+        }
+
         var outcome =
             _place is OnLeader || options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken)
             // A client that creates a savepoint is about to write.
@@ -449,6 +464,16 @@ internal sealed class Transaction(
             ? outcome
             : new(null, Lose(MemoryBudget.ExhaustedInTransaction), IsOver: true);
     }
+
+    /// <summary>
+    /// As in SQLite, a transaction without the write lock sees the commits before its first read, not only those before its beginning
+    /// (docs/adr/0058). The leader has all of them, except those that wait in a group of this node.
+    /// </summary>
+    /// <returns>Null, or why it cannot see them.</returns>
+    private ValueTask<Failure?> WaitBeforeFirstReadAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken) =>
+        _place is not Nowhere || options is { IsStrong: false } or { Mode: TransactionMode.Immediate } || IsFirstWrite(statement) ? default
+        : options.BeginsOnLeader ? barrier.WaitForGroupAsync(options.Database, deadline, cancellationToken)
+        : barrier.WaitAsync(options.Database, Consistency, deadline, cancellationToken);
 
     /// <summary>
     /// Whether the transaction begins with a write. That needs no snapshot, so it does not depend on other clients' reads.
@@ -592,7 +617,9 @@ internal sealed class Transaction(
     public async ValueTask<Failure?> RollBackAsync(TimeSpan limit, CancellationToken cancellationToken)
     {
         Dispose();
-        return _predecessors is null ? null : (await AwaitPredecessorsAsync(limit, cancellationToken) as WriteResult.NotDone)?.Failure;
+        return _passed is { Settled: var settled }
+            ? (await AwaitPredecessorsAsync(settled, limit, cancellationToken) as WriteResult.NotDone)?.Failure
+            : null;
     }
 
     /// <summary>Rolls the transaction back if it is still open.</summary>
@@ -727,7 +754,7 @@ internal sealed class Transaction(
     /// <returns>Null if it has not, or if it has been resumed at the leader and must commit there.</returns>
     private Task<WriteResult>? TryCommitAsMember(GroupedCommit commit, CancellationToken cancellationToken)
     {
-        if (_place is not WithDelegatedLock { Lock: { Passed.Group: var group } held } place)
+        if (_place is not WithDelegatedLock { Lock: { Passed: { Group: var group, Settled: var settled } } held } place)
         {
             return null;
         }
@@ -741,7 +768,7 @@ internal sealed class Transaction(
 
             // The leader only has its request for the lock.
             leaderCalls.Abandon(place.Leader, new(place.Term, id, int.MaxValue, 0, null, null));
-            return AwaitPredecessorsAsync(commit.Limit, cancellationToken);
+            return AwaitPredecessorsAsync(settled, commit.Limit, cancellationToken);
         }
 
         lock (_lock)
@@ -762,13 +789,8 @@ internal sealed class Transaction(
     /// The result of a member that has nothing to commit. The leader commits a group only in its order, and on the content of its grant. So
     /// if the commit before this member has succeeded, the content that it has seen has existed.
     /// </summary>
-    private async Task<WriteResult> AwaitPredecessorsAsync(TimeSpan limit, CancellationToken cancellationToken)
+    private async Task<WriteResult> AwaitPredecessorsAsync(Task<LogIndex?> settled, TimeSpan limit, CancellationToken cancellationToken)
     {
-        if (_predecessors is not { } settled)
-        {
-            return new WriteResult.Done(position.AppliedOf(options.Database), []);
-        }
-
         await ((Task)settled).WaitAsync(limit, owner.Time, cancellationToken).SuppressThrowing();
         cancellationToken.ThrowIfCancellationRequested();
         return settled.IsCompleted && await settled is { } index
@@ -828,7 +850,7 @@ internal sealed class Transaction(
     {
         if (reply is { IsOver: false })
         {
-            _predecessors = null;
+            _passed = reply.Grant as PassedGrant;
         }
 
         if (request.Start is { } start && reply?.Point is { } first)
@@ -880,10 +902,13 @@ internal sealed class Transaction(
             cancellationToken.ThrowIfCancellationRequested();
             if ((resumed.IsCompleted ? await resumed : null) is { } reply)
             {
-                return (place, reply.IsOver ? reply.Failure ?? Lost() : null);
+                var failure = reply.IsOver ? reply.Failure ?? Lost() : await CheckHeirAsync(reply, deadline, cancellationToken);
+                if (failure is not null || _passed is null || Relocate(place, from: place, () => Inherit(reply)) || IsOver)
+                {
+                    return (place, failure);
+                }
             }
-
-            if (!await TryFollowAsync(place, deadline, cancellationToken))
+            else if (!await TryFollowAsync(place, deadline, cancellationToken))
             {
                 return (place, Lost());
             }
@@ -892,6 +917,35 @@ internal sealed class Transaction(
         }
 
         return (place, null);
+
+        // From now on, it is an ordinary lock holder, which the next leader can check without this node.
+        void Inherit(TransactionReply reply)
+        {
+            _passed = null;
+            _history?.Point = reply.Point!;
+        }
+    }
+
+    /// <summary>
+    /// Checks that the heir of a group has got the lock directly after that group. Its client may have read on another connection, so it
+    /// must not follow another client's write, nor a commit of the group that this node could not confirm (docs/adr/0058).
+    /// </summary>
+    /// <param name="reply">The leader's response to the resumption.</param>
+    /// <returns>Null if it has, or if it is no heir.</returns>
+    private async ValueTask<Failure?> CheckHeirAsync(TransactionReply reply, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (_passed is not { Group: var group, Position: var granted })
+        {
+            return null;
+        }
+
+        var commit = group.FlushAsync();
+        await ((Task)commit).WaitAsync(deadline.Remaining, owner.Time, cancellationToken).SuppressThrowing();
+        cancellationToken.ThrowIfCancellationRequested();
+        var entry = commit.IsCompleted ? (await commit as WriteResult.Done)?.Index : null;
+        return reply.Point!.Position <= (entry ?? granted) ? null
+            : entry is null ? TransactionJournal.PredecessorLost
+            : TransactionJournal.Overtaken;
     }
 
     /// <summary>
@@ -1063,7 +1117,7 @@ internal sealed class Transaction(
                 // The delegated lock has reserved the memory. If the place has changed, the transaction has ended, or was resumed without
                 // this statement.
                 var time = owner.Time.GetElapsedTime(begun);
-                (_leaderTime, _predecessors) = (_leaderTime + time, held.Passed?.Settled);
+                _leaderTime += time;
                 return Relocate(place, from: place, seen is null ? null : () => _history?.Add(seen, time)) ? outcome : null;
             }
 

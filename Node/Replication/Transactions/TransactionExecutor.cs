@@ -96,6 +96,11 @@ internal sealed class TransactionExecutor(
             return new(null, isKnown ? Replaced(start.Database) : TransactionJournal.Overtaken, IsOver: true);
         }
 
+        if (request.Resumption is { Point: var point } && HasLostLock(start, point))
+        {
+            return new(null, TransactionJournal.Overtaken, IsOver: true);
+        }
+
         if (request.Statement is null && !content.HasUnchecked)
         {
             return new(null, null);
@@ -126,6 +131,16 @@ internal sealed class TransactionExecutor(
             : lease.Writer.Step(content, statement, rights, limit);
         return interruption.IsCancellationRequested ? new(null, Interrupted, IsOver: true) : outcome;
     }
+
+    /// <summary>
+    /// Whether another client has written although a resumed transaction's client was promised the write lock. Equal results do not make
+    /// up for that, because the client may also have read on other connections (docs/adr/0058). The heir of a group expects one more entry,
+    /// so its own node checks it.
+    /// </summary>
+    private bool HasLostLock(TransactionStart start, ResumePoint point) =>
+        point is { HasWriteLock: true, FollowsGroup: false }
+        && start.Rules is { IsConcurrent: false } or { LocksAtFirstWrite: true }
+        && databases.PositionOf(start.Database) > point.Position.Value;
 
     private Failure? FindExcess(TransactionJournal content, Statement statement) =>
         content.Statements.Count >= limits.StatementsMax || content.Bytes + WriteSize.Of([statement]) > limits.BytesMax

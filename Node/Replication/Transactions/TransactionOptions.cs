@@ -26,7 +26,7 @@ internal sealed record TransactionOptions
     /// <summary>The minimum log index that its reads must see.</summary>
     public LogIndex MinIndex { get; init; }
 
-    /// <summary>Whether its snapshot must have every write that any node has acknowledged before it began.</summary>
+    /// <summary>Whether its first read must see every write that any node has acknowledged before that read.</summary>
     public bool IsStrong { get; init; }
 
     /// <inheritdoc cref="Replication.Reads.ReadConsistency.MayUseLease"/>

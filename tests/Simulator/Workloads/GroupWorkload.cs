@@ -1,6 +1,8 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication;
+using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
@@ -13,6 +15,7 @@ namespace DistDb.Tests.Simulator.Workloads;
 /// Bursts of transactions on one node, which commit in groups (ADR 56). Most append a row with a unique number to a table, so each state of
 /// that table has its own sum. Whatever a client may rely on must be a state that the final table has passed through: the reads of
 /// transactions that have ended without an error, the rows that a constraint error has revealed, and all reads outside of transactions.
+/// A lock holder that reads on another connection must see exactly the state before its own row (ADR 58).
 /// </summary>
 /// <param name="cluster">The cluster.</param>
 /// <param name="database">The database for its tables.</param>
@@ -32,6 +35,9 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
 
         /// <summary>It appends a row without having read anything, so that its results depend on no other transaction.</summary>
         AppendBlindly,
+
+        /// <summary>Like <see cref="Append"/>, but its client reads outside of it, so the leader cannot compare that result.</summary>
+        AppendAfterOtherRead,
 
         /// <summary>It only commits.</summary>
         Read,
@@ -107,7 +113,7 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
             using var transaction = node.Transactions.Open(options, out var refusal);
             return (refusal ?? await transaction!.BeginAsync(Cluster.RequestTimeout, default)) is { } failure
                 ? new WriteResult.NotDone(failure)
-                : await RunAsync(transaction!, member, number, state => seen = state);
+                : await RunAsync(node, transaction!, member, number, state => seen = state);
         });
         var error = (result as WriteResult.NotDone)?.Failure;
         Cluster.Judge(process, $"{member.Kind} {number}", error, [.. TransactionErrors, FailureCode.IdReused, FailureCode.Unauthorized]);
@@ -142,7 +148,15 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
         var process = await Cluster.DrawProcessAsync();
         var members = Enumerable
             .Range(0, Random.Next(2, 6))
-            .Select(_ => new Member(Random.Next(2) == 0 ? Kind.Append : Random.Pick(Enum.GetValues<Kind>()))
+            .Select(_ => new Member(
+                Random.Pick(
+                    Kind.Append,
+                    Kind.Append,
+                    Kind.AppendAfterOtherRead,
+                    Random.Pick(Enum.GetValues<Kind>()),
+                    Random.Pick(Enum.GetValues<Kind>())
+                )
+            )
             {
                 Key = Random.Pick(
                     null,
@@ -158,10 +172,32 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
         ]);
     }
 
-    private async Task<WriteResult> RunAsync(Transaction transaction, Member member, long number, Action<State> onRead)
+    /// <summary>Reads the state as another connection of a lock holder. Without groups, that may use any node.</summary>
+    private async Task<StepOutcome> ReadElsewhereAsync(ClusterNode own)
+    {
+        var hasGroups = Cluster.Settings.Replication.Transactions.GroupCommit > TimeSpan.Zero;
+        var other =
+            hasGroups ? null
+            : Random.Pick(Cluster.Members) is { Node: not null, Process: var process } ? process
+            : null;
+        var result = await (other is null ? ReadAsync(own) : other.RequestAsync(ReadAsync)!);
+        return result is QueryResult.Done { Rows: var rows }
+            ? new(new(0, 0, rows), null)
+            : new(null, (result as QueryResult.NotDone)?.Failure ?? NodeAvailability.Stopping);
+
+        Task<QueryResult> ReadAsync(ClusterNode node) => Cluster.ReadAsync(node, database, ReadState, Cluster.DrawLinearizable());
+    }
+
+    private async Task<WriteResult> RunAsync(ClusterNode node, Transaction transaction, Member member, long number, Action<State> onRead)
     {
         var limit = Cluster.RequestTimeout;
-        var step = member.Kind == Kind.AppendBlindly ? default : await ExecuteAsync(ReadState);
+        var step = member.Kind switch
+        {
+            Kind.AppendBlindly => default,
+            Kind.AppendAfterOtherRead => await ReadElsewhereAsync(node),
+            _ => await ExecuteAsync(ReadState),
+        };
+        await member.AfterRead();
         var row = step.Result?.Rows!.Rows[0];
         if (row is not null)
         {
@@ -212,6 +248,9 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
 
         /// <summary>Its client's token, or null.</summary>
         public StoredToken? Token { get; init; }
+
+        /// <summary>What its client does after it has read the state.</summary>
+        public Func<Task> AfterRead { get; init; } = () => Task.CompletedTask;
 
         /// <summary>What its client does before the commit or rollback.</summary>
         public Func<Task> BeforeEnd { get; init; } = () => Task.CompletedTask;

@@ -46,7 +46,7 @@ internal sealed class InterruptedGroup : Workload
         {
             0 => [MixAsync, IdleAsync, RevokeAsync],
             1 => [FailOverAsync, Random.Next(2) == 0 ? FailOverAsync : HandOverOwnAsync, OvertakeAsync],
-            _ => [Random.Next(3) == 0 ? FillDiskAsync : ReuseKeyAsync],
+            _ => [OvertakeReaderAsync, Random.Next(3) == 0 ? FillDiskAsync : ReuseKeyAsync],
         };
         foreach (var trial in trials)
         {
@@ -165,6 +165,25 @@ internal sealed class InterruptedGroup : Workload
         await _links.AppendAsync(leader.Process!);
         held.Release();
         await running;
+    }
+
+    /// <summary>
+    /// Another write reaches the new leader before a lock holder that has read on another connection. That is alone, or a group's heir.
+    /// </summary>
+    private async Task OvertakeReaderAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        var reader = new Member(Kind.AppendAfterOtherRead) { AfterRead = InterruptAsync };
+        await FormAsync(origin.Process!, Random.Next(2) == 0 ? [reader] : [new(Kind.Append), reader]);
+
+        async Task InterruptAsync()
+        {
+            var held = Cluster.Network.Hold(letter =>
+                letter.From == origin.Id && letter.Message is TransactionRequest { Resumption: not null }
+            );
+            await HandOverAsync(leader);
+            await _links.AppendAsync(leader.Process!);
+            held.Release();
+        }
     }
 
     /// <summary>The leader's disk is full when the group arrives.</summary>

@@ -393,6 +393,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             () => null,
             _ => throw new NotSupportedException(),
             () => null,
+            _ => null,
             default,
             _time
         );
