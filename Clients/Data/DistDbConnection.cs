@@ -205,11 +205,8 @@ public sealed class DistDbConnection : DbConnection
             : throw new InvalidOperationException("The database cannot be changed within a transaction; commit or roll back first.");
     }
 
-    /// <summary>
-    /// Begins a transaction in the connection string's <see cref="DistDbConnectionStringBuilder.TransactionMode"/>. Nothing is sent until
-    /// its first command.
-    /// </summary>
-    /// <exception cref="InvalidOperationException">The connection is closed, or already has a transaction.</exception>
+    /// <summary>Begins a transaction in the connection string's <see cref="DistDbConnectionStringBuilder.TransactionMode"/>.</summary>
+    /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)" path="/exception"/>
     public new DistDbTransaction BeginTransaction() => BeginTransaction(_settings.TransactionMode);
 
     /// <inheritdoc cref="BeginTransaction()"/>
@@ -217,18 +214,7 @@ public sealed class DistDbConnection : DbConnection
     /// Transactions are always serializable. With <see cref="IsolationLevel.ReadUncommitted"/>, one takes the write lock only at its first
     /// write, as in Microsoft.Data.Sqlite.
     /// </param>
-    public new DistDbTransaction BeginTransaction(IsolationLevel isolationLevel) =>
-        isolationLevel is IsolationLevel.Chaos or IsolationLevel.Snapshot
-            ? throw new ArgumentException(
-                $"The isolation level {isolationLevel} is not supported; transactions are serializable. For a read-only transaction, "
-                    + $"use {nameof(DistDbTransactionMode)}.{nameof(DistDbTransactionMode.ReadOnly)}.",
-                nameof(isolationLevel)
-            )
-        : isolationLevel is IsolationLevel.ReadUncommitted
-            ? BeginTransaction(
-                new DistDbTransactionOptions { Mode = DistDbTransactionMode.Deferred, LocksAtFirstWrite = Session.LocksAtFirstWrite }
-            )
-        : BeginTransaction();
+    public new DistDbTransaction BeginTransaction(IsolationLevel isolationLevel) => BeginTransaction(OptionsOf(isolationLevel));
 
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)"/>
     /// <param name="deferred">True for <see cref="DistDbTransactionMode.Deferred"/>, false for
@@ -241,25 +227,14 @@ public sealed class DistDbConnection : DbConnection
     public DistDbTransaction BeginTransaction(DistDbTransactionMode mode) => BeginTransaction(new DistDbTransactionOptions { Mode = mode });
 
     /// <summary>
-    /// Begins a transaction. Nothing is sent until its first command. After three conflicts in a row on this connection, one that may write
-    /// is immediate.
+    /// Begins a transaction. An immediate one waits for the write lock, for up to <see cref="DefaultTimeout"/>. The others send nothing
+    /// until their first command. After three conflicts in a row on this connection, one that may write is immediate.
     /// </summary>
     /// <param name="options">For example, whether the transaction will change the schema.</param>
     /// <exception cref="InvalidOperationException">The connection is closed, or already has a transaction.</exception>
-    /// <exception cref="DistDbException">A command has begun a transaction with <c>BEGIN</c>.</exception>
-    public DistDbTransaction BeginTransaction(DistDbTransactionOptions options)
-    {
-        ArgumentNullException.ThrowIfNull(options);
-        if (Transaction is not null)
-        {
-            throw new InvalidOperationException(
-                "The connection already has a transaction. Commit or roll it back first, or use a savepoint (Save)."
-            );
-        }
-
-        Session.Begin(options);
-        return Transaction = new(this);
-    }
+    /// <exception cref="DistDbException">A command has begun a transaction with <c>BEGIN</c>, or the wait for the lock failed.</exception>
+    public DistDbTransaction BeginTransaction(DistDbTransactionOptions options) =>
+        BeginTransactionAsync(options).AsTask().GetAwaiter().GetResult();
 
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionMode)"/>
     /// <param name="mode">Whether the transaction may write, and what happens if others do.</param>
@@ -270,13 +245,16 @@ public sealed class DistDbConnection : DbConnection
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)"/>
     /// <param name="options">For example, whether the transaction will change the schema.</param>
     /// <param name="cancellationToken">If it is cancelled, no transaction begins.</param>
-    public ValueTask<DistDbTransaction> BeginTransactionAsync(
+    public async ValueTask<DistDbTransaction> BeginTransactionAsync(
         DistDbTransactionOptions options,
         CancellationToken cancellationToken = default
-    ) =>
-        cancellationToken.IsCancellationRequested
-            ? ValueTask.FromCanceled<DistDbTransaction>(cancellationToken)
-            : new(BeginTransaction(options));
+    )
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        BeginSession(options);
+        await Session.TakeWriteLockAsync(ToTimeout(DefaultTimeout), cancellationToken).ConfigureAwait(false);
+        return Transaction = new(this);
+    }
 
     /// <summary>
     /// Runs work in a <see cref="DistDbTransactionMode.Concurrent"/> transaction, and commits it. After a conflict or a failover, runs it
@@ -387,6 +365,12 @@ public sealed class DistDbConnection : DbConnection
     protected override DbTransaction BeginDbTransaction(IsolationLevel isolationLevel) => BeginTransaction(isolationLevel);
 
     /// <inheritdoc/>
+    protected override async ValueTask<DbTransaction> BeginDbTransactionAsync(
+        IsolationLevel isolationLevel,
+        CancellationToken cancellationToken
+    ) => await BeginTransactionAsync(OptionsOf(isolationLevel), cancellationToken).ConfigureAwait(false);
+
+    /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
         if (disposing)
@@ -403,6 +387,46 @@ public sealed class DistDbConnection : DbConnection
         await CloseAsync().ConfigureAwait(false);
         await base.DisposeAsync().ConfigureAwait(false);
     }
+
+    /// <summary>
+    /// Begins a transaction that waits for the write lock at its first command, with the time limit of that command. The caller must read
+    /// nothing on other connections before then.
+    /// </summary>
+    /// <inheritdoc cref="BeginTransaction(DistDbTransactionOptions)" path="/exception"/>
+    internal DistDbTransaction BeginWithFirstCommand(DistDbTransactionOptions options)
+    {
+        BeginSession(options);
+        return Transaction = new(this);
+    }
+
+    private void BeginSession(DistDbTransactionOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        if (Transaction is not null)
+        {
+            throw new InvalidOperationException(
+                "The connection already has a transaction. Commit or roll it back first, or use a savepoint (Save)."
+            );
+        }
+
+        Session.Begin(options);
+    }
+
+    private DistDbTransactionOptions OptionsOf(IsolationLevel isolationLevel) =>
+        isolationLevel switch
+        {
+            IsolationLevel.Chaos or IsolationLevel.Snapshot => throw new ArgumentException(
+                $"The isolation level {isolationLevel} is not supported; transactions are serializable. For a read-only transaction, "
+                    + $"use {nameof(DistDbTransactionMode)}.{nameof(DistDbTransactionMode.ReadOnly)}.",
+                nameof(isolationLevel)
+            ),
+            IsolationLevel.ReadUncommitted => new()
+            {
+                Mode = DistDbTransactionMode.Deferred,
+                LocksAtFirstWrite = Session.LocksAtFirstWrite,
+            },
+            _ => new() { Mode = _settings.TransactionMode },
+        };
 
     /// <summary>Sends later commands to other servers. The session and an open transaction go on.</summary>
     internal void MoveTo(Cluster cluster)

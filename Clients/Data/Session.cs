@@ -50,7 +50,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
     /// <summary>Stores the counters of a response, if it has any.</summary>
     public void Record(SessionCounters? counters) => Counters = counters ?? Counters;
 
-    /// <summary>Begins a transaction. Nothing is sent until its first statement.</summary>
+    /// <summary>Begins a transaction. Nothing is sent until its first statement, or <see cref="TakeWriteLockAsync"/>.</summary>
     /// <exception cref="DistDbException">A transaction is open, or <c>PRAGMA query_only</c> forbids it.</exception>
     public void Begin(DistDbTransactionOptions wanted)
     {
@@ -59,9 +59,28 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         Begin(step as SessionStep.Begin ?? throw ErrorOf(step), wanted);
     }
 
-    /// <summary>Sends the beginning of an immediate transaction now, instead of with its first statement, and waits for the lock.</summary>
-    /// <exception cref="DistDbException">It has not begun. The caller must roll back.</exception>
-    public Task TakeWriteLockAsync(TimeSpan timeout, CancellationToken cancellation) => _transaction!.SendAsync([], timeout, cancellation);
+    /// <summary>
+    /// Waits for the write lock if an immediate transaction is still unsent. This must happen before the application continues, as in
+    /// SQLite. Otherwise it could read on another connection, while other writers may still change what it reads (ADR 58).
+    /// </summary>
+    /// <exception cref="DistDbException">The transaction has not begun, so the session has none.</exception>
+    public async Task TakeWriteLockAsync(TimeSpan timeout, CancellationToken cancellation)
+    {
+        if (!HasUnsentTransaction || !_transaction!.IsImmediate)
+        {
+            return;
+        }
+
+        try
+        {
+            await _transaction.SendAsync([], timeout, cancellation).ConfigureAwait(false);
+        }
+        catch
+        {
+            Sql.Ended();
+            throw;
+        }
+    }
 
     /// <inheritdoc cref="ServerTransaction.CommitAsync"/>
     public Task CommitAsync(TimeSpan timeout, CancellationToken cancellation) =>

@@ -248,11 +248,7 @@ internal sealed class ReplicatedConnection
                     statement.FirstWord == "DROP" ? false
                     : reader.RecordsAffected > 0 ? true
                     : _hasData;
-                if (isImmediate && !Request.IsReadOnly)
-                {
-                    TakeWriteLock();
-                }
-                else if (verb == TransactionVerb.Rollback)
+                if (verb == TransactionVerb.Rollback)
                 {
                     RolledBack();
                 }
@@ -524,28 +520,6 @@ internal sealed class ReplicatedConnection
         }
     }
 
-    /// <summary>
-    /// The session would wait for the lock only at the next statement. But applications use <c>BEGIN IMMEDIATE</c> to exclude their other
-    /// instances, and expect that it is the statement which fails with <c>SQLITE_BUSY</c>, and can be repeated.
-    /// </summary>
-    private void TakeWriteLock()
-    {
-        try
-        {
-            ThreadPoolGrowth.Wait(_connection.Session.TakeWriteLockAsync(DistDbConnection.ToTimeout(TimeoutSeconds), Interruption));
-        }
-        catch (OperationCanceledException)
-        {
-            RollBack();
-            throw Interrupted();
-        }
-        catch (DistDbException)
-        {
-            RollBack();
-            throw;
-        }
-    }
-
     /// <summary>The time limit of a request, including its wait for the write lock; 0 for none.</summary>
     private int TimeoutSeconds => _connection.DefaultTimeout == 0 ? 0 : Math.Max(_connection.DefaultTimeout, (int)BusyTimeout.TotalSeconds);
 
@@ -626,7 +600,9 @@ internal sealed class ReplicatedConnection
         }
 
         // A cancelled write or commit would have an unknown outcome. SQLite, too, lets a statement finish if it is interrupted late.
-        var mayInterrupt = statement.Control is null && (statement.IsRead || !IsAutocommit);
+        var mayInterrupt = statement.Control is { } control
+            ? control is { Verb: TransactionVerb.Begin, Mode: TransactionMode.Immediate }
+            : statement.IsRead || !IsAutocommit;
         try
         {
             var execution = Execution.Begin(_connection, transaction: null, [statement], TimeoutSeconds);

@@ -157,7 +157,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
         while (rejected - accepted > 1 && watch.Elapsed < _searchTimeMax)
         {
             var length = accepted + ((rejected - accepted) / 2);
-            await using var transaction = connection.BeginTransaction(
+            await using var transaction = connection.BeginWithFirstCommand(
                 new DistDbTransactionOptions { Mode = DistDbTransactionMode.Immediate }
             );
             try

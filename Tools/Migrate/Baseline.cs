@@ -20,7 +20,7 @@ internal static class Baseline
         CancellationToken cancellation
     )
     {
-        await using var transaction = connection.BeginTransaction(
+        await using var transaction = connection.BeginWithFirstCommand(
             new DistDbTransactionOptions { Mode = DistDbTransactionMode.Immediate, Schema = true }
         );
         var (applied, schema) = await MigrationTable.ReadAsync(connection, withSchema: true, cancellation);

@@ -105,7 +105,7 @@ internal sealed class MigrationTransaction
 
     private async Task<List<TableLoss>> TransactAsync(DistDbConnection connection, CancellationToken cancellation)
     {
-        await using var transaction = connection.BeginTransaction(
+        await using var transaction = connection.BeginWithFirstCommand(
             new DistDbTransactionOptions { Mode = DistDbTransactionMode.Immediate, Schema = true }
         );
         var file = _steps[0].File;

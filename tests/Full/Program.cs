@@ -24,6 +24,7 @@ internal static class Program
             ["blocked-pool", var connection] => BlockedThreadPoolTests.Run(connection),
             ["application", .. var rest] => UnchangedApplication.Run(rest),
             ["local-time"] => LocalTimeTests.PrintHours(),
+            ["concurrent", var writes, var reads] => ConcurrentProgram.Run(writes, reads),
             ["simulate", "raft", .. var rest] => RaftSimulator.SimulateCommand.Run(rest),
             ["simulate", .. var rest] => Simulator.SimulateCommand.Run(rest),
             ["soak", .. var rest] => SoakCommand.Run(rest),

@@ -26,7 +26,8 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     /// <summary>In a response, the id of the node's cluster. In a request, the id of the only cluster that may execute it.</summary>
     public const string ClusterHeader = "X-DistDb-Cluster";
 
-    private static readonly string _unformed = Guid.Empty.ToString();
+    /// <summary>The id of a cluster that is not formed yet, or whose nodes have not responded.</summary>
+    public static readonly string Unformed = Guid.Empty.ToString();
 
     private readonly AuthenticationHeaderValue? _authorization = token is null ? null : new("Bearer", token);
 
@@ -159,7 +160,7 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     /// </summary>
     public async Task<string?> FindClusterIdAsync(CancellationToken cancellation)
     {
-        foreach (var server in given.OrderBy(server => server != _responder).TakeWhile(_ => (_clusterId ?? _unformed) == _unformed))
+        foreach (var server in given.OrderBy(server => server != _responder).TakeWhile(_ => (_clusterId ?? Unformed) == Unformed))
         {
             try
             {
@@ -177,7 +178,7 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
             }
         }
 
-        return _clusterId ?? (given.Count > 0 ? _unformed : null);
+        return _clusterId ?? (given.Count > 0 ? Unformed : null);
     }
 
     [SuppressMessage("Security", "CA5350", Justification = "The protocol prescribes it, and it protects nothing.")]

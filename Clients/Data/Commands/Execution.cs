@@ -184,6 +184,11 @@ internal sealed class Execution
             throw;
         }
 
+        if (Array.Exists(statements, statement => statement.Control is { Verb: TransactionVerb.Begin }))
+        {
+            await _session.TakeWriteLockAsync(_timeout, cancellation).ConfigureAwait(false);
+        }
+
         return results;
     }
 

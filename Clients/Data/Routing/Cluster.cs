@@ -36,7 +36,7 @@ internal sealed class Cluster
     public Cluster(Uri[] servers, NodeHttp http, Uri[]? trusted = null, bool choosesNodes = false)
     {
         _nearby = choosesNodes && servers.Length > 1 ? new(servers, IsReadyAsync, TimeProvider.System) : null;
-        Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, http.For(others))) : null;
+        Forwarding = trusted is [_, ..] ? new(this, servers, trusted, others => new(others, http.For(others)) { Members = Members }) : null;
         _servers = servers;
         Http = http;
         Transport = Network = new(Http, new(servers.Length > 1 ? ConnectionLimits.FailoverSilence : ConnectionLimits.SingleServerSilence));
@@ -70,6 +70,9 @@ internal sealed class Cluster
     /// <summary>Varies the pauses between attempts.</summary>
     public Random Random { get; init; } = Random.Shared;
 
+    /// <summary>The transactions that its strong reads must consider. For an application, these are all of its process.</summary>
+    public GroupMembers Members { get; init; } = new();
+
     /// <summary>The ids for writes.</summary>
     public WriteIds Ids { get; } = new(TimeProvider.System);
 
@@ -93,6 +96,9 @@ internal sealed class Cluster
             ),
             key =>
                 new(settings.Servers, new(HttpClients.Of(key.Ca), key.Token, settings.Servers), settings.TrustedServers, choosesNodes: true)
+                {
+                    Members = GroupMembers.OfProcess,
+                }
         );
 
     /// <summary>Creates the state for the connections of a data source with its own handler.</summary>
@@ -101,7 +107,10 @@ internal sealed class Cluster
             settings.Servers,
             new(new(handler, disposeHandler: false) { Timeout = Timeout.InfiniteTimeSpan }, settings.Token, settings.Servers),
             settings.TrustedServers
-        );
+        )
+        {
+            Members = GroupMembers.OfProcess,
+        };
 
     /// <summary>Contacts a node, unless that has been done, and sets the <see cref="ServerVersion"/>.</summary>
     /// <exception cref="DistDbException">No node responded, or the token is not valid.</exception>
@@ -432,7 +441,15 @@ internal sealed class Cluster
     private Task<Answer> AttemptAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation) =>
         SendAsync(
             request,
-            (server, left, limit) => TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams),
+            async (server, left, limit) =>
+            {
+                if (Members.Concern(call))
+                {
+                    await Members.WaitAsync(this, call.Database, limit).ConfigureAwait(false);
+                }
+
+                return await TryAsync(server, call with { TimeoutMs = ToTimeoutMs(left) }, limit, streams).ConfigureAwait(false);
+            },
             cancellation
         );
 

@@ -5,8 +5,8 @@ using DistDb.Data.Core;
 namespace DistDb.Data;
 
 /// <summary>
-/// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. It begins with its first command,
-/// whose node manages it. If that node fails, the transaction is lost, and commands throw a transient
+/// A transaction. It is committed when <see cref="CommitAsync"/> returns; otherwise it has no effect. The node on which it begins
+/// manages it. If that node fails, the transaction is lost, and commands throw a transient
 /// <see cref="DistDbException"/>: run the whole transaction again. Statements in a transaction are never retried. A transaction can
 /// last for ten minutes (<c>--transaction-lifetime</c>); if this process ends, other writers wait for it for five seconds.
 /// </summary>

@@ -4,7 +4,7 @@ namespace DistDb.Data;
 public enum DistDbTransactionMode
 {
     /// <summary>
-    /// Waits for the write lock at its first command. No other client can write to the database until it ends, and it never conflicts.
+    /// Waits for the write lock when it begins. No other client can write to the database until it ends, and it never conflicts.
     /// </summary>
     Immediate = 0,
 

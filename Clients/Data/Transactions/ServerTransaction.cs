@@ -32,13 +32,19 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
 
-    // Whether it has seen rows of other transactions whose commits may still fail (ADR 56).
+    // Whether it runs ahead of other transactions whose commits may still fail (ADR 56).
     private bool _isTentative;
+
+    // Null unless it has been tentative.
+    private GroupMember? _member;
     private DistDbException? _loss;
     private KeepAlive? _keepAlive;
 
     /// <summary>Whether a node has it.</summary>
     public bool HasBegun => _place is not null;
+
+    /// <summary>Whether it takes the write lock when it begins.</summary>
+    public bool IsImmediate => _options.Mode == DistDbTransactionMode.Immediate;
 
     /// <summary>Whether it has ended on its node without a commit, or the outcome of its commit is unknown.</summary>
     public bool IsLost => _loss is not null;
@@ -93,6 +99,16 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             return;
         }
 
+        if (_member?.Failure is { } unsettled)
+        {
+            await AbandonAsync(
+                    $"A read on another connection may have missed the commits before the transaction: {unsettled.Message}",
+                    unsettled
+                )
+                .ConfigureAwait(false);
+            throw _loss!;
+        }
+
         timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
@@ -101,11 +117,9 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 .ConfigureAwait(false);
 
             // The rows of a concurrent transaction may have got other ids than at first.
-            session.Record(
-                counters ?? (_options.Mode == DistDbTransactionMode.Immediate ? null : session.Counters with { LastInsertRowid = null })
-            );
+            session.Record(counters ?? (IsImmediate ? null : session.Counters with { LastInsertRowid = null }));
             session.ConflictCount = 0;
-            _keepAlive?.Dispose();
+            End();
         }
         catch (DistDbException e) when (e.Code != ErrorCodes.Constraint)
         {
@@ -174,7 +188,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
             session.Record(answer.Counters);
-            _isTentative = answer.IsTentative;
+            NoteTentative(answer.IsTentative);
             return answer.Results;
         }
         catch (DistDbException e)
@@ -238,19 +252,9 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 : e is NodeFailure ? e.Message
                 : cancellation.IsCancellationRequested ? "A command was cancelled."
                 : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
-            _loss = new(
-                $"{why} The transaction was rolled back; run it again from the beginning.",
-                ErrorCodes.TransactionLost,
-                isTransient: true,
-                DistDbOutcome.NotDone,
-                e
-            )
-            {
-                Server = place.Server,
-            };
-            await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
+            await AbandonAsync(why, e).ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
-            throw _loss;
+            throw _loss!;
         }
     }
 
@@ -284,7 +288,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
     {
         // The others read on the leader, which has all entries. So does a concurrent one, unless its token may only read.
-        var minIndex = _options.Mode == DistDbTransactionMode.Immediate ? 0 : route.Cluster.Index;
+        var minIndex = IsImmediate ? 0 : route.Cluster.Index;
         var call = new Call(CallKind.Begin, [.. statements.Select(statement => statement.ForCall())])
         {
             Database = route.Database,
@@ -348,10 +352,48 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         _keepAlive = new(route.Cluster, server, id);
     }
 
+    /// <summary>Makes the reads of this process wait for the commits before the transaction, while those have no result.</summary>
+    private void NoteTentative(bool isTentative)
+    {
+        if (isTentative && !_isTentative && _place is var (server, id))
+        {
+            route.Cluster.Members.Add(_member = new(route.Cluster, route.Database, server, id));
+        }
+
+        _isTentative = isTentative;
+    }
+
     private void Lose(DistDbException reason)
     {
         _loss = reason;
+        End();
+    }
+
+    /// <summary>Rolls back a transaction that its node may still have.</summary>
+    /// <param name="why">A sentence for the error.</param>
+    /// <param name="cause">The inner exception of the error.</param>
+    private async Task AbandonAsync(string why, Exception cause)
+    {
+        _loss = new(
+            $"{why} The transaction was rolled back; run it again from the beginning.",
+            ErrorCodes.TransactionLost,
+            isTransient: true,
+            DistDbOutcome.NotDone,
+            cause
+        )
+        {
+            Server = _place?.Server,
+        };
+        await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
+    }
+
+    private void End()
+    {
         _keepAlive?.Dispose();
+        if (_member is not null)
+        {
+            route.Cluster.Members.Remove(_member);
+        }
     }
 
     /// <returns>Null, or why the node has not confirmed it.</returns>
@@ -374,6 +416,10 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         {
             // If the rollback does not reach the node, the transaction expires there.
             return e;
+        }
+        finally
+        {
+            End();
         }
     }
 }

@@ -57,6 +57,7 @@ internal static class CallRequests
             call.TimeoutMs > 0 ? TimeSpan.FromMilliseconds(call.TimeoutMs) : null
         )
         {
+            WaitsForGroup = call is { Kind: CallKind.Continue, Statements: [] } && call.Has(CallOptions.Strong),
             Begin =
                 call.Kind == CallKind.Begin
                     ? new()

@@ -126,6 +126,14 @@ internal sealed class TransactionService(
         CancellationToken cancellation
     )
     {
+        if (steps.WaitsForGroup)
+        {
+            // This request does not take its turn, because a running statement could delay the read for a long time.
+            var limit = timeouts.Of(steps.Timeout, kept.Transaction.Options.Token);
+            var unsettled = await kept.Transaction.WaitForGroupAsync(limit, cancellation);
+            return new(StateOf(kept.Transaction), unsettled);
+        }
+
         await kept.Gate.WaitAsync(cancellation);
         try
         {

@@ -1,0 +1,88 @@
+using System.Collections.Immutable;
+using DistDb.Data.Calls;
+using DistDb.Data.Core;
+
+namespace DistDb.Data;
+
+/// <summary>A transaction that has got the write lock from a group, ahead of the commits before it (ADR 56).</summary>
+internal sealed class GroupMember(Cluster cluster, string database, Uri server, string transaction)
+{
+    /// <summary>Reaches its node with its token.</summary>
+    public Cluster Cluster => cluster;
+
+    public string Database => database;
+
+    /// <summary>Its node.</summary>
+    public Uri Server => server;
+
+    /// <summary>Its id on that node.</summary>
+    public string Transaction => transaction;
+
+    /// <summary>Why a read of this process may have missed the commits before it, so that it must not commit; or null.</summary>
+    public NodeFailure? Failure { get; set; }
+}
+
+/// <summary>
+/// Makes the strong and leased reads of a process see the commits before each of its lock holders (ADR 58). Only the node of a group knows
+/// of its commits, but the application's next read may go to any node. So the read first has that node send them. Thread safe.
+/// </summary>
+internal sealed class GroupMembers
+{
+    private ImmutableList<GroupMember> _members = [];
+
+    /// <summary>The members of all connections of the application, whichever addresses and tokens they use.</summary>
+    public static GroupMembers OfProcess { get; } = new();
+
+    /// <summary>Makes reads wait for the commits before a transaction. This must happen before the application gets the lock.</summary>
+    public void Add(GroupMember member) => ImmutableInterlocked.Update(ref _members, all => all.Add(member));
+
+    /// <summary>The commits before a transaction have a result, or it has ended.</summary>
+    public void Remove(GroupMember member) => ImmutableInterlocked.Update(ref _members, all => all.Remove(member));
+
+    /// <summary>Whether a call may have to <see cref="WaitAsync"/> first. An immediate transaction need not.</summary>
+    public bool Concern(Call call) =>
+        !Volatile.Read(ref _members).IsEmpty
+        && call.Has(CallOptions.Strong)
+        && call is { Kind: CallKind.Query or CallKind.Run } or { Kind: CallKind.Begin, Mode: not TransactionMode.Immediate };
+
+    /// <summary>Waits until every node shows the commits before the current members of a database.</summary>
+    /// <param name="reader">The cluster that is about to be read.</param>
+    /// <param name="database">The database.</param>
+    /// <param name="cancellation">Cancels the wait, and so the read.</param>
+    public async Task WaitAsync(Cluster reader, string database, CancellationToken cancellation)
+    {
+        foreach (var member in Volatile.Read(ref _members))
+        {
+            if (
+                !database.Equals(member.Database, StringComparison.OrdinalIgnoreCase)
+                || !await MayBeSameAsync(reader, member.Cluster, cancellation).ConfigureAwait(false)
+            )
+            {
+                continue;
+            }
+
+            try
+            {
+                var flush = new Call(CallKind.Continue, []) { Transaction = member.Transaction, Options = CallOptions.Strong };
+                await member.Cluster.TryAsync(member.Server, flush, cancellation).ConfigureAwait(false);
+            }
+            catch (NodeFailure e)
+            {
+                // The transaction has probably ended with its node, and must not take the reads of all other threads with it. In case it
+                // is still open, it fails instead of the read, because it could write what the application has computed from old rows.
+                member.Failure = e;
+            }
+
+            Remove(member);
+        }
+    }
+
+    /// <summary>Different connection strings may lead to one cluster. An outage of another cluster must not delay the read.</summary>
+    private static async ValueTask<bool> MayBeSameAsync(Cluster one, Cluster other, CancellationToken cancellation) =>
+        one == other
+        || await one.Http.FindClusterIdAsync(cancellation).ConfigureAwait(false) is not { } id
+        || await other.Http.FindClusterIdAsync(cancellation).ConfigureAwait(false) is not { } otherId
+        || id == otherId
+        || NodeHttp.Unformed == id
+        || NodeHttp.Unformed == otherId;
+}
