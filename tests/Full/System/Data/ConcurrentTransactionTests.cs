@@ -32,12 +32,13 @@ public sealed class ConcurrentTransactionTests(SharedNode shared) : IClassFixtur
     }
 
     [Theory]
-    [InlineData(DistDbTransactionMode.Immediate)]
-    [InlineData(DistDbTransactionMode.Deferred)]
-    [InlineData(DistDbTransactionMode.Concurrent)]
-    public async Task A_transaction_begins_with_its_first_command_even_if_that_fails(DistDbTransactionMode mode)
+    [InlineData(DistDbTransactionMode.Immediate, 1)]
+    [InlineData(DistDbTransactionMode.Deferred, 0)]
+    [InlineData(DistDbTransactionMode.Concurrent, 0)]
+    public async Task A_transaction_has_begun_even_if_its_first_command_fails(DistDbTransactionMode mode, int requestsToBegin)
     {
         await using var transaction = await _connection.BeginTransactionAsync(mode);
+        _requests.Take().Should().HaveCount(requestsToBegin, "only the write lock is taken before the first command");
         await _connection
             .Awaiting(c => c.ExecuteAsync("UPDATE t SET value = 5; INSERT INTO t VALUES (1, 1)", transaction: transaction))
             .Should()

@@ -178,8 +178,6 @@ public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCl
             await connection.ExecuteAsync($"CREATE DATABASE begun_{i}");
             connection.ChangeDatabase($"begun_{i}");
             await using var transaction = await connection.BeginTransactionAsync();
-
-            // Only its first statement sends a transaction to the node.
             (await connection.ExecuteScalarAsync<long>("SELECT count(*) FROM sqlite_master", transaction: transaction)).Should().Be(0);
             await transaction.CommitAsync();
         }
