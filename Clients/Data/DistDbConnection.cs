@@ -185,8 +185,7 @@ public sealed class DistDbConnection : DbConnection
             return;
         }
 
-        // The connection must close, so a transaction that is abandoned here does not report rows that were lost.
-        _ = await Session.RollbackAsync(CancellationToken.None, ignoresResult: true).ConfigureAwait(false);
+        await Session.RollbackAsync(CancellationToken.None).ConfigureAwait(false);
         if (Transaction is { } transaction)
         {
             await transaction.DisposeAsync().ConfigureAwait(false);

@@ -87,19 +87,17 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
         ExecuteAsync(new BoundStatement[] { new("COMMIT", []) }, timeout, cancellation);
 
     /// <summary>Rolls back the transaction, if there is one.</summary>
-    /// <param name="cancellation">Cancels the wait.</param>
-    /// <param name="ignoresResult">Whether the caller ignores the result, so that it need not wait long for it.</param>
-    /// <returns>Null, or an error for a caller that relies on what the transaction has read.</returns>
-    public async Task<DistDbException?> RollbackAsync(CancellationToken cancellation, bool ignoresResult = false)
+    public async Task RollbackAsync(CancellationToken cancellation)
     {
-        TimeSpan? timeout = ignoresResult ? null : DistDbConnection.ToTimeout(connection.DefaultTimeout);
-        var lost = Sql.IsAutocommit ? null : await _transaction!.RollbackAsync(timeout, cancellation).ConfigureAwait(false);
+        if (!Sql.IsAutocommit)
+        {
+            await _transaction!.RollbackAsync(cancellation).ConfigureAwait(false);
+        }
+
         if (Sql.State != SessionState.Autocommit)
         {
             Sql.Ended();
         }
-
-        return lost;
     }
 
     /// <summary>Executes the first of some statements. In a transaction, also those after it that can share its request.</summary>
@@ -135,9 +133,9 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
                 await SendCommitAsync(timeout, cancellation).ConfigureAwait(false);
                 break;
             case SessionStep.RollBack:
-                var lost = await RollbackAsync(cancellation).ConfigureAwait(false);
+                await RollbackAsync(cancellation).ConfigureAwait(false);
                 connection.Transaction?.OnRolledBack();
-                return lost is null ? [StatementResult.Nothing] : throw lost;
+                break;
             case var failure:
                 throw ErrorOf(failure);
         }

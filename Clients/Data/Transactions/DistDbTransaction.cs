@@ -61,9 +61,10 @@ public sealed class DistDbTransaction : DbTransaction
     /// <inheritdoc cref="RollbackAsync(CancellationToken)"/>
     public override void Rollback() => RollbackAsync(CancellationToken.None).GetAwaiter().GetResult();
 
-    /// <summary>Rolls back the transaction. If it has seen rows of commits that are not acknowledged yet, waits for those.</summary>
-    /// <exception cref="DistDbException">One of those commits has failed, or was not confirmed in time. The transaction is rolled back, but
-    /// what it has read may never have been committed.</exception>
+    /// <summary>
+    /// Rolls back the transaction. This succeeds even if the cluster is unavailable, and so does disposing the transaction. Neither
+    /// confirms what it has read: with group commit, that may include rows whose commit then failed. To rely on its reads, commit it.
+    /// </summary>
     public override async Task RollbackAsync(CancellationToken cancellationToken = default)
     {
         if (_connection is null && !_mayRollBack)
@@ -71,13 +72,12 @@ public sealed class DistDbTransaction : DbTransaction
             throw Completed();
         }
 
-        var lost = _connection is null ? null : await _connection.Session.RollbackAsync(cancellationToken).ConfigureAwait(false);
-        End();
-        if (lost is not null)
+        if (_connection is not null)
         {
-            _mayRollBack = true;
-            throw lost;
+            await _connection.Session.RollbackAsync(cancellationToken).ConfigureAwait(false);
         }
+
+        End();
     }
 
     /// <inheritdoc cref="SaveAsync"/>

@@ -32,10 +32,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
 
-    // Whether it runs ahead of other transactions whose commits may still fail (ADR 56).
-    private bool _isTentative;
-
-    // Null unless it has been tentative.
+    // Null unless it has got the write lock ahead of other transactions' commits (ADR 56).
     private GroupMember? _member;
     private DistDbException? _loss;
     private KeepAlive? _keepAlive;
@@ -129,32 +126,12 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         }
     }
 
-    /// <summary>Rolls it back, unless it is lost.</summary>
-    /// <param name="timeout">How long to wait if it has seen rows of commits that are not acknowledged yet; null for briefly.</param>
-    /// <param name="cancellation">Cancels the wait.</param>
-    /// <returns>Null, or an error if those rows are lost or may be. It is rolled back in both cases.</returns>
-    public async Task<DistDbException?> RollbackAsync(TimeSpan? timeout, CancellationToken cancellation)
-    {
-        if (_loss is not null)
-        {
-            return null;
-        }
-
-        var failure = await SendRollbackAsync(cancellation, _isTentative ? timeout : null).ConfigureAwait(false);
-        return failure is null || !_isTentative
-            ? null
-            : new(
-                "The transaction was rolled back. But it shared the write lock with others, and may have seen rows of one whose commit "
-                    + "then failed or was not confirmed. Discard what it has read, and run it again from the beginning.",
-                ErrorCodes.TransactionLost,
-                isTransient: true,
-                DistDbOutcome.NotDone,
-                failure
-            )
-            {
-                Server = _place?.Server,
-            };
-    }
+    /// <summary>
+    /// Rolls it back, unless it is lost. This never fails, even if the transaction has seen rows of its group that were then lost: callers
+    /// roll back while they handle another error, and libraries forget a transaction only if that succeeds. Only a commit confirms what
+    /// the transaction has read (ADR 56).
+    /// </summary>
+    public Task RollbackAsync(CancellationToken cancellation) => _loss is null ? SendRollbackAsync(cancellation) : Task.CompletedTask;
 
     /// <summary>
     /// Forgets its only statements, which were the provider's own reads. The application's first statement must still decide how it begins:
@@ -188,7 +165,11 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
             session.Record(answer.Counters);
-            NoteTentative(answer.IsTentative);
+            if (answer.IsTentative && _member is null && _place is var (server, id))
+            {
+                route.Cluster.Members.Add(_member = new(route.Cluster, route.Database, server, id));
+            }
+
             return answer.Results;
         }
         catch (DistDbException e)
@@ -352,17 +333,6 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         _keepAlive = new(route.Cluster, server, id);
     }
 
-    /// <summary>Makes the reads of this process wait for the commits before the transaction, while those have no result.</summary>
-    private void NoteTentative(bool isTentative)
-    {
-        if (isTentative && !_isTentative && _place is var (server, id))
-        {
-            route.Cluster.Members.Add(_member = new(route.Cluster, route.Database, server, id));
-        }
-
-        _isTentative = isTentative;
-    }
-
     private void Lose(DistDbException reason)
     {
         _loss = reason;
@@ -393,29 +363,27 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         if (_member is not null)
         {
             route.Cluster.Members.Remove(_member);
+            _member = null;
         }
     }
 
-    /// <returns>Null, or why the node has not confirmed it.</returns>
-    private async Task<Exception?> SendRollbackAsync(CancellationToken cancellation, TimeSpan? timeout = null)
+    private async Task SendRollbackAsync(CancellationToken cancellation)
     {
         _keepAlive?.Dispose();
         if (_place is not var (server, id))
         {
-            return null;
+            return;
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(timeout ?? _rollbackTimeout);
+        limit.CancelAfter(_rollbackTimeout);
         try
         {
             await route.Cluster.TryAsync(server, new(CallKind.Rollback, []) { Transaction = id }, limit.Token).ConfigureAwait(false);
-            return null;
         }
         catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {
             // If the rollback does not reach the node, the transaction expires there.
-            return e;
         }
         finally
         {

@@ -3,11 +3,10 @@ using DistDb.Data.Calls;
 
 namespace DistDb.Tests.Unit.Data;
 
-/// <summary>A transaction of a group (ADR 56) may have read rows that are never committed. Only its end reveals that.</summary>
+/// <summary>A transaction of a group (ADR 56) may have read rows that are never committed. Only its commit reveals that.</summary>
 public sealed class TentativeRollbackTests : ICallTransport, IDisposable
 {
     private readonly DistDbConnection _connection;
-    private bool _isTentative = true;
     private NodeFailure? _rollbackFailure = NodeFailure.Of(new("http://a"), new("transaction_lost", 409, "lost"));
 
     public TentativeRollbackTests()
@@ -28,7 +27,7 @@ public sealed class TentativeRollbackTests : ICallTransport, IDisposable
     [InlineData("Rollback", true)]
     [InlineData("Dispose", false)]
     [InlineData("ROLLBACK", false)]
-    public void Rollback_that_is_not_confirmed_fails_and_ends_the_transaction(string how, bool isNodeDown)
+    public void Rollback_that_is_not_confirmed_ends_the_transaction_without_an_error(string how, bool isNodeDown)
     {
         _rollbackFailure = isNodeDown ? NodeFailure.Unreachable(new("http://a"), "it is down", mayBeDone: false) : _rollbackFailure;
         using (var transaction = Begin())
@@ -40,19 +39,12 @@ public sealed class TentativeRollbackTests : ICallTransport, IDisposable
                 _ => () => Execute(how),
             };
 
-            end.Should().Throw<DistDbException>().Which.Code.Should().Be("transaction_lost");
+            end.Should().NotThrow();
+            _connection.Session.Sql.IsAutocommit.Should().BeTrue();
         }
 
         _rollbackFailure = null;
         Begin().Rollback();
-    }
-
-    [Fact]
-    public void Rollback_of_a_transaction_that_has_seen_only_committed_rows_cannot_fail()
-    {
-        _isTentative = false;
-
-        Begin().Invoking(transaction => transaction.Rollback()).Should().NotThrow();
     }
 
     [Fact]
@@ -73,7 +65,7 @@ public sealed class TentativeRollbackTests : ICallTransport, IDisposable
                 {
                     Transaction = "1",
                     Server = server,
-                    IsTentative = _isTentative,
+                    IsTentative = true,
                 }
             );
 
