@@ -56,6 +56,7 @@ internal static class NodeServices
             new()
             {
                 Self = location.Id,
+                Runtime = settings.Replication.Runtime,
                 GetSecrets = SecretsOf(provider),
                 GetServerTlsOptions = () => provider.GetRequiredService<TlsStore>().Current.ServerOptions,
                 CreateTlsOptions = () => provider.GetRequiredService<TlsStore>().Current.Trust.CreateClientOptions(),
@@ -147,6 +148,7 @@ internal static class NodeServices
         services.AddSingleton<WriteRequests>();
         services.AddSingleton<QueryService>();
         services.AddSingleton<QueryEndpoint>();
+        services.AddSingleton(settings.Replication.Runtime);
         services.AddSingleton<TransactionService>();
         services.AddSingleton<TransactionEndpoints>();
         services.AddSingleton(settings.Http);

@@ -3,6 +3,7 @@ using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -130,7 +131,7 @@ public sealed class DistDbConnection : DbConnection
         _state == ConnectionState.Open ? _cluster! : throw new InvalidOperationException("The connection is closed. Open it first.");
 
     /// <inheritdoc cref="OpenAsync"/>
-    public override void Open() => OpenAsync(CancellationToken.None).GetAwaiter().GetResult();
+    public override void Open() => Blocking.Run(() => OpenAsync(CancellationToken.None));
 
     /// <summary>
     /// Opens the connection, unless it is open. The process's first connection to these servers contacts a node; further ones send nothing.
@@ -175,7 +176,7 @@ public sealed class DistDbConnection : DbConnection
     }
 
     /// <inheritdoc cref="CloseAsync"/>
-    public override void Close() => CloseAsync().GetAwaiter().GetResult();
+    public override void Close() => Blocking.Run(CloseAsync);
 
     /// <summary>Closes the connection and rolls back an open transaction.</summary>
     public override async Task CloseAsync()
@@ -233,7 +234,7 @@ public sealed class DistDbConnection : DbConnection
     /// <exception cref="InvalidOperationException">The connection is closed, or already has a transaction.</exception>
     /// <exception cref="DistDbException">A command has begun a transaction with <c>BEGIN</c>, or the wait for the lock failed.</exception>
     public DistDbTransaction BeginTransaction(DistDbTransactionOptions options) =>
-        BeginTransactionAsync(options).AsTask().GetAwaiter().GetResult();
+        Blocking.Run(() => BeginTransactionAsync(options).AsTask());
 
     /// <inheritdoc cref="BeginTransaction(DistDbTransactionMode)"/>
     /// <param name="mode">Whether the transaction may write, and what happens if others do.</param>

@@ -59,6 +59,9 @@ public sealed class DistDbException : DbException
     /// <summary>The failure of the attempt that is reported; null if the provider has found the error itself.</summary>
     internal NodeFailure? Failure { get; init; }
 
+    /// <summary>Whether the call was not sent because of an <see cref="Outage"/>. It must not be retried automatically.</summary>
+    internal bool IsRefusedInOutage { get; init; }
+
     /// <summary>A sentence that completes the node's message, or null.</summary>
     internal string? Advice { get; set; }
 

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using DistDb.Data;
+using DistDb.Data.Threading;
 using DistDb.Node;
 using DistDb.Node.Api.Calls;
 using DistDb.Node.Api.Pipeline;
@@ -51,7 +52,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
         _options = options;
         _loggers = loggers;
         _meters = meters;
-        _start = new(() => _isStopped ? Task.CompletedTask : Task.Run(StartOnceAsync));
+        _start = new(() => _isStopped ? Task.CompletedTask : OwnThreads.Run(StartOnceAsync).Unwrap());
         _otherProcess = new(() => new NodePipe(options.Value).FindNodeAsync());
     }
 
@@ -101,7 +102,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
     /// <inheritdoc/>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     /// <exception cref="IOException">Another process runs the node.</exception>
-    public Task StartAsync(CancellationToken cancellationToken) => _start.Value.WaitAsync(cancellationToken);
+    public Task StartAsync(CancellationToken cancellationToken) => Blocking.Wait(_start.Value, cancellationToken);
 
     /// <inheritdoc/>
     public async Task StopAsync(CancellationToken cancellationToken)
@@ -209,7 +210,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
         _ = await StartOrFindAsync(cancellationToken).ConfigureAwait(false);
         while (Running is { Readiness.IsReady: false } node && (node.Readiness.AwaitsRestore || IsAlone(node)))
         {
-            await Task.Delay(_pollInterval, cancellationToken).ConfigureAwait(false);
+            await Blocking.Delay(_pollInterval, cancellationToken).ConfigureAwait(false);
         }
 
         bool IsAlone(ClusterNode node) =>

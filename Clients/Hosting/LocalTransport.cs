@@ -1,6 +1,7 @@
 using DistDb.Data;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 using DistDb.Node.Api.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
@@ -20,10 +21,9 @@ internal sealed class LocalTransport(DistDbNode owner, Uri address, ICallTranspo
             return await network.CallAsync(server, call, cancellation).ConfigureAwait(false);
         }
 
-        if (SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default)
+        if (!Blocking.IsActive && (SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default))
         {
-            // The node continues in its caller's context. If that is the thread of a user interface, and the application blocks it
-            // with a synchronous query, the query would never end, and would keep one of the database's readers.
+            // A query runs on its caller's thread. That must not be the thread of a user interface, which expects to stay responsive.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
 
@@ -42,6 +42,8 @@ internal sealed class LocalTransport(DistDbNode owner, Uri address, ICallTranspo
         // at once would otherwise continue on another thread.
         using (cancellation.UnsafeRegister(static (pending, token) => ((DirectCall)pending!).Cancel(token), direct))
         {
+            // If the node has to wait, it continues on its own threads, never in the thread pool or the application's context.
+            using var context = OwnThreads.EnterContext();
             _ = direct.ServeAsync(endpoint.Calls, call);
         }
 
@@ -95,7 +97,12 @@ internal sealed class LocalTransport(DistDbNode owner, Uri address, ICallTranspo
 
         public override void Dispose() => running.Cancel();
 
-        protected override void Grant(int bytes) => running.Grant(bytes);
+        protected override void Grant(int bytes)
+        {
+            // Completing a task of the node replaces the thread's context (EmbeddedRuntime), and this thread is the application's.
+            using var context = OwnThreads.EnterContext();
+            running.Grant(bytes);
+        }
 
         private void End(NodeFailure failure)
         {

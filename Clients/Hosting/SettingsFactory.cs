@@ -157,6 +157,7 @@ internal static class SettingsFactory
     {
         var replication = new ReplicationOptions
         {
+            Runtime = new EmbeddedRuntime(),
             SchemaPolicy = SchemaPolicy.Forward,
             RequestTimeout = options.RequestTimeout,
             Maintenance = new() { PostponesUpgrade = options.PostponeUpgrade },

@@ -2,6 +2,7 @@ using System.Data;
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 using DistDb.Sqlite.Files;
 using static SQLitePCL.raw;
 
@@ -140,7 +141,7 @@ internal sealed class ReplicatedConnection
             }
 
             file.Open(database, request.Creates);
-            ThreadPoolGrowth.Wait(opened._connection.OpenAsync());
+            opened._connection.Open();
         });
         return opened;
     }
@@ -169,7 +170,7 @@ internal sealed class ReplicatedConnection
         lock (_lock)
         {
             Handles.Remove(Handle);
-            ThreadPoolGrowth.Wait(_connection.CloseAsync());
+            _connection.Close();
         }
     }
 
@@ -224,7 +225,7 @@ internal sealed class ReplicatedConnection
             if (Answer(statement) is { } answer)
             {
                 var answered = Execution.Answered(_connection, statement, answer);
-                return ThreadPoolGrowth.Wait(DistDbDataReader.OpenAsync(answered, _connection, CommandBehavior.Default, new()));
+                return Blocking.Run(() => DistDbDataReader.OpenAsync(answered, _connection, CommandBehavior.Default, new()));
             }
 
             var (verb, wasAutocommit) = (statement.Control?.Verb, IsAutocommit);
@@ -363,7 +364,7 @@ internal sealed class ReplicatedConnection
     {
         try
         {
-            return ThreadPoolGrowth.Wait(reader.ReadAsync(CancellationToken.None));
+            return reader.Read();
         }
         catch (OperationCanceledException)
         {
@@ -523,7 +524,7 @@ internal sealed class ReplicatedConnection
     /// <summary>The time limit of a request, including its wait for the write lock; 0 for none.</summary>
     private int TimeoutSeconds => _connection.DefaultTimeout == 0 ? 0 : Math.Max(_connection.DefaultTimeout, (int)BusyTimeout.TotalSeconds);
 
-    private void RollBack() => ThreadPoolGrowth.Wait(_connection.Session.RollbackAsync(CancellationToken.None));
+    private void RollBack() => Blocking.Run(() => _connection.Session.RollbackAsync(CancellationToken.None));
 
     /// <summary>Sends a statement of the application, and hides two failures that it would not have with a file.</summary>
     private DistDbDataReader SendLikeSqlite(BoundStatement statement)
@@ -543,7 +544,7 @@ internal sealed class ReplicatedConnection
             when (e is { Code: ErrorCodes.TooLarge, Outcome: DistDbOutcome.NotDone } && IsAutocommit && !statement.IsRead)
         {
             // The readers of BEGIN and COMMIT hold nothing that must be disposed.
-            return ThreadPoolGrowth.Wait(
+            return Blocking.Run(() =>
                 _connection.Session.Sql.RunAsTransactionAsync(
                     () => Task.FromResult(Send(statement)),
                     sql => Task.FromResult(Send(new(sql, []))),
@@ -607,7 +608,7 @@ internal sealed class ReplicatedConnection
         {
             var execution = Execution.Begin(_connection, transaction: null, [statement], TimeoutSeconds);
             var cancellation = CancellationTokenSource.CreateLinkedTokenSource(mayInterrupt ? Interruption : CancellationToken.None);
-            return ThreadPoolGrowth.Wait(DistDbDataReader.OpenAsync(execution, _connection, CommandBehavior.Default, cancellation));
+            return Blocking.Run(() => DistDbDataReader.OpenAsync(execution, _connection, CommandBehavior.Default, cancellation));
         }
         catch (OperationCanceledException) when (mayInterrupt)
         {

@@ -8,8 +8,7 @@ namespace DistDb.Node.Platform;
 /// two runs differ (ADR 43). This class uses the real ones, and the simulator overrides it so that a seed determines the order of all
 /// events. Thread safe.
 /// <para>The code of a node must not use <c>ConfigureAwait(false)</c>, because the simulator schedules continuations through a
-/// <see cref="SynchronizationContext"/>. A node's own threads have no such context. An application's thread must leave its context before
-/// it calls into an embedded node.</para>
+/// <see cref="SynchronizationContext"/>. An embedded node uses one too, to stay out of its application's thread pool (ADR 59).</para>
 /// </summary>
 /// <param name="time">The clock.</param>
 internal class NodeRuntime(TimeProvider time)

@@ -1,6 +1,7 @@
 using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
 using DistDb.Data.Core;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Transport;
@@ -13,6 +14,7 @@ namespace DistDb.Node.Transport;
 internal sealed class OutgoingConnection : IDisposable
 {
     private readonly PeerConnection _connection;
+    private readonly NodeRuntime _runtime;
     private readonly int _frameBytesTarget;
     private readonly Channel<PeerMessage> _queue;
 
@@ -25,7 +27,7 @@ internal sealed class OutgoingConnection : IDisposable
     /// <param name="connection">Closed by <see cref="Dispose"/>.</param>
     public OutgoingConnection(PeerConnection connection, PeerTransportOptions options)
     {
-        _connection = connection;
+        (_connection, _runtime) = (connection, options.Runtime);
         _frameBytesTarget = options.FrameBytesTarget;
         _queue = Channel.CreateBounded<PeerMessage>(
             new BoundedChannelOptions(options.OutboundMessagesMax) { FullMode = BoundedChannelFullMode.DropWrite }
@@ -49,7 +51,7 @@ internal sealed class OutgoingConnection : IDisposable
         else if (!Interlocked.Exchange(ref _isScheduled, true))
         {
             // The leader is still busy with earlier writes. Requests that already wait for a thread can share the frame of this one.
-            ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.SendScheduled(), this, preferLocal: false);
+            _runtime.Post(SendScheduled);
         }
     }
 

@@ -23,7 +23,7 @@ internal sealed class PeerConnection(Socket socket, Stream stream, PeerHandshake
         if (frame.BytesWritten > PeerFrames.PartBytesMax)
         {
             // Hashing takes a millisecond per MiB, too long for the calling thread.
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await Task.Yield();
         }
 
         // Send a large frame in parts, so that the first ones are in transit while the others are being hashed.

@@ -68,8 +68,7 @@ internal sealed partial class PeerTransport : BackgroundService, IPeerTransport
     /// <summary>Serves a connection from another node on a new thread until it is closed.</summary>
     /// <param name="socket">The connection. It must not have been used asynchronously, because then reads would use the thread
     /// pool.</param>
-    public void Accept(Socket socket) =>
-        _ = Task.Factory.StartNew(() => Serve(socket), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    public void Accept(Socket socket) => _ = _options.Runtime.StartThread("distdb peer", () => Serve(socket));
 
     /// <summary>
     /// Closes all incoming connections and accepts no more. The outgoing ones are closed when this service stops.

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Security;
+using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Tls;
 
@@ -10,6 +11,9 @@ internal sealed record PeerTransportOptions
 {
     /// <summary>This node.</summary>
     public required NodeId Self { get; init; }
+
+    /// <summary>Provides the threads that receive and send messages on open connections.</summary>
+    public NodeRuntime Runtime { get; init; } = NodeRuntime.Machine;
 
     /// <summary>
     /// Returns the cluster secrets that peers may prove. This node proves the first. They may change at any time; called for each frame.

@@ -27,10 +27,7 @@ internal sealed class ClusterClient : IDisposable
     /// <param name="given">The addresses that decide which cluster the others must lead to; null to check none.</param>
     public ClusterClient(TimeSpan timeout, string? token = null, CertificateTrust? trust = null, IReadOnlyList<Uri>? given = null)
     {
-        _owned = new(ClientHandler.Create((trust ?? CertificateTrust.OfSystem).CreateClientOptions()))
-        {
-            Timeout = Timeout.InfiniteTimeSpan,
-        };
+        _owned = new(new ClientHandler((trust ?? CertificateTrust.OfSystem).CreateClientOptions())) { Timeout = Timeout.InfiniteTimeSpan };
         (_timeout, _http) = (timeout, new(_owned, token, given ?? []));
     }
 

@@ -21,7 +21,7 @@ internal static class Program
         {
             ["replay", ..] => ReplayProcess.Replay(args.AsSpan(1)),
             ["compare-getters", var file, var connection] => TimeZoneProcess.Compare(file, connection),
-            ["blocked-pool", var connection] => BlockedThreadPoolTests.Run(connection),
+            ["blocked-pool", .. var rest] => BlockedApplication.Run(rest),
             ["application", .. var rest] => UnchangedApplication.Run(rest),
             ["local-time"] => LocalTimeTests.PrintHours(),
             ["concurrent", var writes, var reads] => ConcurrentProgram.Run(writes, reads),

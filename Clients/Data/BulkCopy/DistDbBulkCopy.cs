@@ -1,6 +1,7 @@
 using System.Data;
 using System.Data.Common;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -69,10 +70,10 @@ public sealed class DistDbBulkCopy(DistDbConnection connection, DistDbTransactio
     public long RowsCopied { get; private set; }
 
     /// <inheritdoc cref="WriteToServerAsync(IDataReader, CancellationToken)"/>
-    public void WriteToServer(IDataReader reader) => WriteToServerAsync(reader).GetAwaiter().GetResult();
+    public void WriteToServer(IDataReader reader) => Blocking.Run(() => WriteToServerAsync(reader));
 
     /// <inheritdoc cref="WriteToServerAsync(DataTable, CancellationToken)"/>
-    public void WriteToServer(DataTable table) => WriteToServerAsync(table).GetAwaiter().GetResult();
+    public void WriteToServer(DataTable table) => Blocking.Run(() => WriteToServerAsync(table));
 
     /// <summary>Copies the remaining rows of a reader. Values are converted like those of parameters.</summary>
     /// <exception cref="DistDbException">A batch has failed; see <see cref="RowsCopied"/>.</exception>
@@ -88,7 +89,10 @@ public sealed class DistDbBulkCopy(DistDbConnection connection, DistDbTransactio
 
         async ValueTask<bool> ReadAsync(List<SqlValue> values, CancellationToken cancellation)
         {
-            var hasRow = reader is DbDataReader source ? await source.ReadAsync(cancellation).ConfigureAwait(false) : reader.Read();
+            var hasRow =
+                reader is DbDataReader source && !Blocking.IsActive
+                    ? await source.ReadAsync(cancellation).ConfigureAwait(false)
+                    : reader.Read();
             for (var i = 0; hasRow && i < columns.Length; i++)
             {
                 parameters[i].Value = reader.GetValue(columns[i].Source);

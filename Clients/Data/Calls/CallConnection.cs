@@ -2,12 +2,15 @@ using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Net.WebSockets;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data.Calls;
 
 /// <summary>
 /// The client's end of a WebSocket connection to a node. All callers in the process share the connection (ADR 47), so if it breaks or the
 /// node stops responding, all of its calls fail. Thread safe.
+/// <para>One of the <see cref="OwnThreads"/> reads the socket, so that blocking callers get their answers without the thread pool. The
+/// stream of an application's own handler is read asynchronously.</para>
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The loop that reads the socket disposes it.")]
 internal sealed class CallConnection : IFrameReceiver
@@ -18,6 +21,7 @@ internal sealed class CallConnection : IFrameReceiver
     private readonly WebSocket _socket;
     private readonly FrameWriter _writer;
     private readonly ConnectionLimits _limits;
+    private readonly bool _hasOwnReader;
 
     // Guards the next fields.
     private readonly object _lock = new();
@@ -30,11 +34,12 @@ internal sealed class CallConnection : IFrameReceiver
     private int _waitingCount;
     private int _silentTicks;
 
-    // The last answer of the current read. Only the reading loop uses this.
-    private SocketCall? _undelivered;
-
-    private CallConnection(Uri server, WebSocket socket, ConnectionLimits limits) =>
-        (_server, _socket, _writer, _limits) = (server, socket, new(socket), limits);
+    private CallConnection(Uri server, Stream stream, ConnectionLimits limits)
+    {
+        (_server, _limits, _hasOwnReader) = (server, limits, stream is BlockingStream);
+        _socket = WebSocket.CreateFromStream(stream, new() { KeepAliveInterval = TimeSpan.Zero });
+        _writer = new(_socket, stream as BlockingStream);
+    }
 
     /// <summary>The id of its node.</summary>
     public required int Node { get; init; }
@@ -55,24 +60,24 @@ internal sealed class CallConnection : IFrameReceiver
     /// <exception cref="NodeFailure">The node did not respond, or has rejected the connection.</exception>
     public static async Task<CallConnection> OpenAsync(NodeHttp http, Uri server, ConnectionLimits limits)
     {
-        var (socket, response) = await http.OpenWebSocketAsync(server, limits.SilenceMax).ConfigureAwait(false);
+        var (stream, response) = await http.OpenWebSocketAsync(server, limits.SilenceMax).ConfigureAwait(false);
         if (
             !int.TryParse(Header("X-DistDb-Node"), CultureInfo.InvariantCulture, out var node)
             || Header(Frame.SqliteHeader) is not { } sqlite
         )
         {
-            socket.Dispose();
+            response.Dispose();
             throw NodeFailure.NotADistDbNode(server, (int)response.StatusCode, mayBeDone: false);
         }
 
-        var connection = new CallConnection(server, socket, limits)
+        var connection = new CallConnection(server, stream, limits)
         {
             Node = node,
             SqliteVersion = sqlite,
             IsReadReplica = Header(Frame.ReadReplicaHeader) is not null,
             ClusterId = NodeHttp.ClusterIdOf(response),
         };
-        _ = connection.ReadAsync();
+        connection.Start(connection.ReadAsync);
         return connection;
 
         string? Header(string name) => response.Headers.TryGetValues(name, out var values) ? values.First() : null;
@@ -89,11 +94,11 @@ internal sealed class CallConnection : IFrameReceiver
             return null;
         }
 
-        // Other threads do not wait for the pool: the one that keeps transactions alive must get through while the pool is blocked.
-        var hasCompany = Interlocked.Increment(ref _waitingCount) > 1 && Thread.CurrentThread.IsThreadPoolThread;
+        // Only an asynchronous caller may leave the sending to the pool.
+        var hasCompany = Interlocked.Increment(ref _waitingCount) > 1 && Thread.CurrentThread.IsThreadPoolThread && !Blocking.IsActive;
         if (!_writer.TryWrite(FrameKind.Call, pending.Number, message.Written.Span))
         {
-            _ = pending.UploadAsync(message.Written);
+            _ = pending.UploadAsync(message.Written, cancellation);
         }
         else if (hasCompany)
         {
@@ -124,7 +129,7 @@ internal sealed class CallConnection : IFrameReceiver
             }
         }
 
-        _ = EndAsync();
+        Start(EndAsync);
     }
 
     void IFrameReceiver.Receive(Frame frame)
@@ -140,8 +145,7 @@ internal sealed class CallConnection : IFrameReceiver
                 // An unknown call was cancelled.
                 if (Find(frame.Call) is { } call && call.Receive(frame))
                 {
-                    _undelivered?.DeliverSoon();
-                    _undelivered = call;
+                    call.DeliverSoon();
                 }
 
                 break;
@@ -156,7 +160,18 @@ internal sealed class CallConnection : IFrameReceiver
         return default;
     }
 
-    IThreadPoolWorkItem? IFrameReceiver.TakeWork() => Interlocked.Exchange(ref _undelivered, null);
+    /// <summary>Starts a task where the socket is read: on the <see cref="OwnThreads"/>, or in the thread pool.</summary>
+    private void Start(Func<Task> work)
+    {
+        if (_hasOwnReader)
+        {
+            OwnThreads.Post(() => _ = work());
+        }
+        else
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(static work => _ = work(), work, preferLocal: false);
+        }
+    }
 
     private SocketCall? Add()
     {
@@ -173,7 +188,7 @@ internal sealed class CallConnection : IFrameReceiver
             if (!_isWatched)
             {
                 _isWatched = true;
-                ThreadPool.UnsafeQueueUserWorkItem(static connection => _ = connection.WatchAsync(), this, preferLocal: false);
+                Start(WatchAsync);
             }
 
             return _calls[_lastNumber] = new(this, _lastNumber);
@@ -204,7 +219,7 @@ internal sealed class CallConnection : IFrameReceiver
             }
         }
 
-        _ = EndAsync();
+        Start(EndAsync);
         return true;
     }
 
@@ -221,14 +236,14 @@ internal sealed class CallConnection : IFrameReceiver
     }
 
     /// <summary>
-    /// Counts the ticks at which calls wait and nothing has arrived. It does not measure time, and each tick queues behind the reading of
-    /// the socket: otherwise a debugger or a blocked thread pool in this process would look like a dead node.
+    /// Counts the ticks at which calls wait and nothing has arrived. It does not measure time, and it runs where the socket is
+    /// read: otherwise a debugger or a blocked thread pool in this process would look like a dead node.
     /// </summary>
     private async Task WatchAsync()
     {
         while (true)
         {
-            await Task.Delay(_tick).ConfigureAwait(false);
+            await Task.Delay(_tick, OwnTimers.Instance).ConfigureAwait(true);
             await Task.Yield();
             lock (_lock)
             {
@@ -271,7 +286,6 @@ internal sealed class CallConnection : IFrameReceiver
             : cause is not null ? cause.GetBaseException().Message
             : $"it has closed the connection. {_socket.CloseStatusDescription}".TrimEnd();
         _socket.Dispose();
-        _undelivered?.DeliverSoon();
         foreach (var call in lost)
         {
             call.Lose(NodeFailure.Unreachable(_server, reason, mayBeDone: true, cause));
@@ -284,14 +298,16 @@ internal sealed class CallConnection : IFrameReceiver
         private volatile CancellationTokenSource? _upload;
         private MessageBuffer? _message;
 
+        private readonly bool _isBlocking = Blocking.IsActive;
         private bool _isAnswered;
         private int _isWaiting = 1;
 
         public uint Number => number;
 
-        public async Task UploadAsync(ReadOnlyMemory<byte> message)
+        public async Task UploadAsync(ReadOnlyMemory<byte> message, CancellationToken cancellation)
         {
             var upload = _upload = new();
+            using var cancelling = cancellation.UnsafeRegister(_ => upload.Cancel(), state: null);
             try
             {
                 await connection._writer.WriteAsync(FrameKind.Call, number, message, upload.Token).ConfigureAwait(false);
@@ -347,7 +363,18 @@ internal sealed class CallConnection : IFrameReceiver
             DeliverSoon();
         }
 
-        public void DeliverSoon() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        /// <summary>Wakes a blocking caller, or continues an asynchronous one in the thread pool.</summary>
+        public void DeliverSoon()
+        {
+            if (_isBlocking)
+            {
+                Execute();
+            }
+            else
+            {
+                ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+            }
+        }
 
         public void Execute()
         {

@@ -18,7 +18,7 @@ internal interface IFrameReceiver
     ValueTask OnReadAsync();
 
     /// <summary>Returns what the frames since the last call have left to do, or null. That work may block, and must not throw.</summary>
-    IThreadPoolWorkItem? TakeWork();
+    IThreadPoolWorkItem? TakeWork() => null;
 }
 
 /// <summary>Reads frames from a WebSocket, whose binary messages together are one stream of bytes.</summary>

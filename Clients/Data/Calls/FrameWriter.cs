@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data.Calls;
 
@@ -7,8 +8,13 @@ namespace DistDb.Data.Calls;
 /// Sends the frames of one end of a connection. Frames gather until they are flushed, so that many calls share one system call. If the
 /// connection is lost, it aborts the socket and discards all frames; the reader reports the loss. Thread safe.
 /// </summary>
-internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
+/// <param name="socket">The connection.</param>
+/// <param name="blocking">The socket's stream if its writes block; otherwise null.</param>
+internal sealed class FrameWriter(WebSocket socket, BlockingStream? blocking = null) : IThreadPoolWorkItem
 {
+    /// <summary>A socket that has room accepts at least this many bytes at once.</summary>
+    private const int ImmediateBytesMax = 4096;
+
     /// <summary>With this many unsent bytes, writers wait. So a peer that does not read costs little memory.</summary>
     private const int UnsentBytesMax = Frame.PayloadBytesMax;
 
@@ -77,7 +83,7 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
         await WriteFrameAsync(kind, call, message, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Begins to send all frames, on this thread.</summary>
+    /// <summary>Begins to send all frames, on this thread unless that could block it.</summary>
     public void Flush()
     {
         lock (_lock)
@@ -88,7 +94,7 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
             }
         }
 
-        _ = SendAsync();
+        _ = SendAsync(mayBlock: false);
     }
 
     /// <summary>Flushes behind the work that the thread pool has queued, so that the frames of that work are included.</summary>
@@ -148,7 +154,7 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
         Flush();
         try
         {
-            await waiter.Value.Task.WaitAsync(cancellation).ConfigureAwait(false);
+            await Blocking.Wait(waiter.Value.Task, cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -202,10 +208,17 @@ internal sealed class FrameWriter(WebSocket socket) : IThreadPoolWorkItem
         }
     }
 
-    private async Task SendAsync()
+    private async Task SendAsync(bool mayBlock)
     {
-        for (var hasMore = true; hasMore; )
+        for (var (hasMore, isFirst) = (true, true); hasMore; isFirst = false)
         {
+            // A caller's thread must stay free to notice its timeout, and must not be kept busy with the frames of others.
+            if (blocking is not null && !mayBlock && !(isFirst && _sending.BytesWritten <= ImmediateBytesMax && blocking.HasRoom()))
+            {
+                OwnThreads.Post(() => _ = SendAsync(mayBlock: true));
+                return;
+            }
+
             var isLost = false;
             try
             {

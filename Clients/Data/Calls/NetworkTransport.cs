@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data.Calls;
 
@@ -19,17 +20,18 @@ internal sealed class NetworkTransport(NodeHttp http, ConnectionLimits limits) :
     /// <exception cref="NodeFailure">The node did not respond, or has rejected the connection.</exception>
     public Task<CallConnection> ConnectAsync(Uri server, CancellationToken cancellation)
     {
+        Task<CallConnection>? connection;
         lock (_lock)
         {
-            if (Find(server) is not { } connection)
+            if ((connection = Find(server)) is null)
             {
                 // The connection outlives this caller, and must not keep its span or other objects of its execution context.
                 using var flow = ExecutionContext.SuppressFlow();
-                _connections[server] = connection = Task.Run(() => CallConnection.OpenAsync(http, server, limits), CancellationToken.None);
+                _connections[server] = connection = Blocking.RunInBackground(() => CallConnection.OpenAsync(http, server, limits));
             }
-
-            return connection.WaitAsync(cancellation);
         }
+
+        return Blocking.Wait(connection, cancellation);
     }
 
     /// <summary>Whether the last connection to a server has reached a read replica.</summary>

@@ -2,11 +2,11 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
-using System.Net.WebSockets;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data.Calls;
 
@@ -99,12 +99,12 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     }
 
     /// <summary>
-    /// Opens a WebSocket (RFC 6455, section 4.1). <see cref="ClientWebSocket"/> would discard the body of a refusal, which says for
+    /// Opens a WebSocket (RFC 6455, section 4.1). <c>ClientWebSocket</c> would discard the body of a refusal, which says for
     /// example that the token has expired.
     /// </summary>
-    /// <returns>The socket, and the response with the node's headers.</returns>
+    /// <returns>The stream for the socket, and the response with the node's headers.</returns>
     /// <exception cref="NodeFailure">The node did not respond in time, or has rejected the connection.</exception>
-    public async Task<(WebSocket Socket, HttpResponseMessage Response)> OpenWebSocketAsync(Uri server, TimeSpan timeout)
+    public async Task<(Stream Stream, HttpResponseMessage Response)> OpenWebSocketAsync(Uri server, TimeSpan timeout)
     {
         var key = Convert.ToBase64String(RandomNumberGenerator.GetBytes(16));
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(server, Frame.Path));
@@ -113,14 +113,13 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
         request.Headers.Add("Sec-WebSocket-Version", "13");
         request.Headers.Add("Sec-WebSocket-Key", key);
         request.Headers.Add("Sec-WebSocket-Protocol", Frame.Protocol);
-        using var limit = new CancellationTokenSource(timeout);
+        using var limit = new TimeLimit(timeout, CancellationToken.None);
         try
         {
             var response = await BeginAsync(server, request, limit.Token).ConfigureAwait(false);
             if (response.StatusCode == HttpStatusCode.SwitchingProtocols && HasAccepted(response, key))
             {
-                var stream = await response.Content.ReadAsStreamAsync(CancellationToken.None).ConfigureAwait(false);
-                return (WebSocket.CreateFromStream(stream, new() { KeepAliveInterval = TimeSpan.Zero }), response);
+                return (await response.Content.ReadAsStreamAsync(CancellationToken.None).ConfigureAwait(false), response);
             }
 
             using (response)

@@ -1,6 +1,7 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using System.Threading.Channels;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data.Calls;
 
@@ -19,7 +20,10 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
     private object? _outcome;
 
     // Not bounded, because the node sends only what its credit allows.
-    private volatile Channel<MessageBuffer>? _batches;
+    private volatile ConcurrentQueue<MessageBuffer>? _batches;
+    private TaskCompletionSource? _arrival;
+    private NodeFailure? _rowsFailure;
+    private volatile bool _hasRowsEnded;
     private int _columnCount;
 
     // The rows that are being read. Each is decoded only when the caller needs it, so that it is garbage before the next collection.
@@ -40,7 +44,7 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
         {
             using (cancellation.UnsafeRegister(static (call, token) => ((PendingCall)call!)._answer.TrySetCanceled(token), this))
             {
-                return await _answer.Task.ConfigureAwait(false);
+                return await Blocking.Wait(_answer.Task, CancellationToken.None).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException)
@@ -62,7 +66,7 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
     /// <summary>Returns the next row if it has arrived.</summary>
     public bool TryReadRow([NotNullWhen(true)] out SqlValue[]? row)
     {
-        while (_unreadBytes == 0 && _batches!.Reader.TryRead(out var batch))
+        while (_unreadBytes == 0 && _batches!.TryDequeue(out var batch))
         {
             _batch?.Dispose();
             (_batch, _unreadBytes, _consumedBytes) = (batch, batch.Bytes.Length, _consumedBytes + batch.Bytes.Length);
@@ -101,7 +105,23 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
     public async ValueTask<SqlValue[]?> ReadRowAsync(CancellationToken cancellation)
     {
         SqlValue[]? row;
-        while (!TryReadRow(out row) && await _batches!.Reader.WaitToReadAsync(cancellation).ConfigureAwait(false)) { }
+        while (!TryReadRow(out row))
+        {
+            var arrival = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _ = Interlocked.Exchange(ref _arrival, arrival);
+
+            // In this order, because the last rows are added before their end is marked.
+            var (hasEnded, isEmpty) = (_hasRowsEnded, _batches!.IsEmpty);
+            if (hasEnded && isEmpty)
+            {
+                return _rowsFailure is null ? null : throw _rowsFailure;
+            }
+
+            if (isEmpty)
+            {
+                await Blocking.Wait(arrival.Task, cancellation).ConfigureAwait(false);
+            }
+        }
 
         return row;
     }
@@ -117,7 +137,7 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
     {
         if (answer.HasMoreRows)
         {
-            (_columnCount, _batches) = (answer.Results[0].Columns!.Count, Channel.CreateUnbounded<MessageBuffer>());
+            (_columnCount, _batches) = (answer.Results[0].Columns!.Count, new());
             answer.Results[0].Rest = this;
         }
 
@@ -129,20 +149,25 @@ internal abstract class PendingCall(TaskCreationOptions options) : IDisposable
     /// <param name="isLast">Whether they end the result.</param>
     protected void RowsArrived(MessageBuffer rows, bool isLast)
     {
-        _ = _batches!.Writer.TryWrite(rows);
-        _ = isLast && _batches.Writer.TryComplete();
+        _batches!.Enqueue(rows);
+        _hasRowsEnded = isLast;
+        WakeReader();
     }
 
     /// <summary>The call has failed, before or after its answer. <see cref="Deliver"/> must follow.</summary>
     protected void Failed(NodeFailure failure)
     {
-        if (Interlocked.CompareExchange(ref _outcome, failure, null) is Answer)
+        if (Interlocked.CompareExchange(ref _outcome, failure, null) is Answer && !_hasRowsEnded)
         {
-            _ = _batches?.Writer.TryComplete(failure);
+            _rowsFailure = failure;
+            _hasRowsEnded = true;
+            WakeReader();
         }
     }
 
     /// <summary>Ends the wait for the answer, unless it has ended.</summary>
     protected void Deliver() =>
         _ = _outcome is Answer answer ? _answer.TrySetResult(answer) : _answer.TrySetException((Exception)_outcome!);
+
+    private void WakeReader() => Interlocked.Exchange(ref _arrival, null)?.SetResult();
 }

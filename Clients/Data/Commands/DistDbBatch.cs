@@ -1,5 +1,6 @@
 using System.Data;
 using System.Data.Common;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -66,7 +67,7 @@ public sealed class DistDbBatch : DbBatch
     public override Task PrepareAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
 
     /// <inheritdoc cref="ExecuteNonQueryAsync"/>
-    public override int ExecuteNonQuery() => ExecuteNonQueryAsync().GetAwaiter().GetResult();
+    public override int ExecuteNonQuery() => Blocking.Run(() => ExecuteNonQueryAsync());
 
     /// <summary>Executes all commands.</summary>
     /// <returns>The number of changed rows; -1 if all commands only read.</returns>
@@ -78,7 +79,7 @@ public sealed class DistDbBatch : DbBatch
     }
 
     /// <inheritdoc cref="ExecuteScalarAsync"/>
-    public override object? ExecuteScalar() => ExecuteScalarAsync().GetAwaiter().GetResult();
+    public override object? ExecuteScalar() => Blocking.Run(() => ExecuteScalarAsync());
 
     /// <summary>Executes all commands.</summary>
     /// <returns>The first column of the first row of the first result; null if there is no row.</returns>
@@ -94,7 +95,7 @@ public sealed class DistDbBatch : DbBatch
 
     /// <inheritdoc/>
     protected override DbDataReader ExecuteDbDataReader(CommandBehavior behavior) =>
-        OpenAsync(behavior, CancellationToken.None).GetAwaiter().GetResult();
+        Blocking.Run(() => OpenAsync(behavior, CancellationToken.None));
 
     /// <inheritdoc/>
     protected override async Task<DbDataReader> ExecuteDbDataReaderAsync(CommandBehavior behavior, CancellationToken cancellationToken) =>

@@ -1,6 +1,7 @@
 using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -100,7 +101,7 @@ public sealed class DistDbCommand : DbCommand
     public override void Prepare() => _ = (Connection ?? throw new InvalidOperationException("The command has no connection.")).Cluster;
 
     /// <inheritdoc cref="ExecuteNonQueryAsync"/>
-    public override int ExecuteNonQuery() => ExecuteNonQueryAsync(CancellationToken.None).GetAwaiter().GetResult();
+    public override int ExecuteNonQuery() => Blocking.Run(() => ExecuteNonQueryAsync(CancellationToken.None));
 
     /// <summary>Executes all statements.</summary>
     /// <returns>The number of changed rows; -1 if all statements only read.</returns>
@@ -113,7 +114,7 @@ public sealed class DistDbCommand : DbCommand
     }
 
     /// <inheritdoc cref="ExecuteScalarAsync"/>
-    public override object? ExecuteScalar() => ExecuteScalarAsync(CancellationToken.None).GetAwaiter().GetResult();
+    public override object? ExecuteScalar() => Blocking.Run(() => ExecuteScalarAsync(CancellationToken.None));
 
     /// <summary>Executes all statements.</summary>
     /// <returns>The first column of the first row of the first result; null if there is no row.</returns>
@@ -130,7 +131,7 @@ public sealed class DistDbCommand : DbCommand
 
     /// <inheritdoc cref="ExecuteReaderAsync(CommandBehavior, CancellationToken)"/>
     public new DistDbDataReader ExecuteReader(CommandBehavior behavior) =>
-        ExecuteReaderAsync(behavior, CancellationToken.None).GetAwaiter().GetResult();
+        Blocking.Run(() => ExecuteReaderAsync(behavior, CancellationToken.None));
 
     /// <inheritdoc cref="ExecuteReaderAsync(CommandBehavior, CancellationToken)"/>
     public new Task<DistDbDataReader> ExecuteReaderAsync(CancellationToken cancellationToken = default) =>

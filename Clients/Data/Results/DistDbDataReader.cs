@@ -3,6 +3,7 @@ using System.Data;
 using System.Data.Common;
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -123,7 +124,7 @@ public sealed class DistDbDataReader : DbDataReader
     }
 
     /// <inheritdoc cref="ReadAsync"/>
-    public override bool Read() => ReadAsync(CancellationToken.None).GetAwaiter().GetResult();
+    public override bool Read() => Blocking.Run(this, static reader => reader.ReadAsync(CancellationToken.None));
 
     /// <summary>Advances to the next row.</summary>
     /// <returns>Whether there is another row.</returns>
@@ -138,7 +139,7 @@ public sealed class DistDbDataReader : DbDataReader
     }
 
     /// <inheritdoc cref="NextResultAsync"/>
-    public override bool NextResult() => NextResultAsync(CancellationToken.None).GetAwaiter().GetResult();
+    public override bool NextResult() => Blocking.Run(() => NextResultAsync(CancellationToken.None));
 
     /// <summary>Advances to the next result that has columns.</summary>
     /// <returns>Whether there is another result.</returns>
@@ -321,7 +322,7 @@ public sealed class DistDbDataReader : DbDataReader
     public override IEnumerator GetEnumerator() => new DbEnumerator(this, closeReader: false);
 
     /// <inheritdoc cref="GetSchemaTableAsync"/>
-    public override DataTable GetSchemaTable() => GetSchemaTableAsync().GetAwaiter().GetResult()!;
+    public override DataTable GetSchemaTable() => Blocking.Run(() => GetSchemaTableAsync())!;
 
     /// <summary>
     /// Returns a row for each column with its name, types, table and constraints, for which it sends a request. In SQLite, each value has
@@ -351,7 +352,7 @@ public sealed class DistDbDataReader : DbDataReader
     }
 
     /// <inheritdoc cref="CloseAsync"/>
-    public override void Close() => CloseAsync().GetAwaiter().GetResult();
+    public override void Close() => Blocking.Run(CloseAsync);
 
     /// <summary>Closes the reader. Writes have been executed by then; queries that have not been reached are not sent.</summary>
     public override async Task CloseAsync()

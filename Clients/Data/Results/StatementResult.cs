@@ -1,5 +1,6 @@
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -52,8 +53,7 @@ internal sealed class StatementResult
         }
 
         SqlValue[]? row = null;
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(timeout);
+        using var limit = new TimeLimit(timeout, cancellation);
         try
         {
             cancellation.ThrowIfCancellationRequested();

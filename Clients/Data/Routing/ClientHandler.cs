@@ -1,10 +1,16 @@
 using System.Net.Security;
 using System.Net.Sockets;
+using DistDb.Data.Calls;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
-/// <summary>Creates the HTTP handlers with which the provider and the tools connect to nodes.</summary>
-internal static class ClientHandler
+/// <summary>
+/// The HTTP handler with which the provider and the tools connect to nodes. A <see cref="Blocking"/> call gets a connection of its own,
+/// which needs no thread pool. All other requests share the connections of a <see cref="SocketsHttpHandler"/>.
+/// </summary>
+/// <param name="tls">Which certificates and versions of TLS to accept.</param>
+internal sealed class ClientHandler(SslClientAuthenticationOptions tls) : DelegatingHandler(CreateShared(tls))
 {
     /// <summary>A node in the local network that does not accept a connection within this time is considered down.</summary>
     private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(3);
@@ -17,9 +23,11 @@ internal static class ClientHandler
     /// </summary>
     public static TimeSpan RefusalTimeout { get; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Creates a handler, which the caller owns.</summary>
-    /// <param name="tls">Which certificates and versions of TLS to accept.</param>
-    public static SocketsHttpHandler Create(SslClientAuthenticationOptions tls) =>
+    /// <inheritdoc/>
+    protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
+        Blocking.IsActive ? Task.FromResult(SendBlocking(request, cancellationToken)) : base.SendAsync(request, cancellationToken);
+
+    private static SocketsHttpHandler CreateShared(SslClientAuthenticationOptions tls) =>
         new()
         {
             // Connect directly: proxy settings in the environment are meant for external addresses.
@@ -54,10 +62,74 @@ internal static class ClientHandler
             socket.Dispose();
             if (e is OperationCanceledException && !cancellation.IsCancellationRequested)
             {
-                throw new SocketException((int)SocketError.TimedOut, $"no connection within {_connectTimeout.TotalSeconds:0} s");
+                throw ConnectTimedOut();
             }
 
             throw;
+        }
+    }
+
+    private static SocketException ConnectTimedOut() =>
+        new((int)SocketError.TimedOut, $"no connection within {_connectTimeout.TotalSeconds:0} s");
+
+    private static BlockingStream ConnectBlocking(Uri server, CancellationToken cancellation)
+    {
+        using var limit = new TimeLimit(_connectTimeout, cancellation);
+        try
+        {
+            return BlockingStream.Connect(server, limit.Token);
+        }
+        catch (Exception e) when (e is SocketException or OperationCanceledException && !cancellation.IsCancellationRequested)
+        {
+            throw new HttpRequestException(HttpRequestError.ConnectionError, e.Message, e as SocketException ?? ConnectTimedOut());
+        }
+    }
+
+    /// <summary>Fails like a <see cref="SocketsHttpHandler"/>, so that callers know whether the request was sent.</summary>
+    private HttpResponseMessage SendBlocking(HttpRequestMessage request, CancellationToken cancellation)
+    {
+        var server = request.RequestUri!;
+        var stream = ConnectBlocking(server, cancellation);
+        try
+        {
+            using var aborting = cancellation.Register(stream.Dispose);
+            if (server.Scheme == Uri.UriSchemeHttps)
+            {
+                Secure(stream, server.IdnHost);
+            }
+
+            return BlockingHttp.Exchange(stream, request, RefusalTimeout);
+        }
+        catch
+        {
+            stream.Dispose();
+            cancellation.ThrowIfCancellationRequested();
+            throw;
+        }
+    }
+
+    private void Secure(BlockingStream stream, string host)
+    {
+        using var limit = new TimeLimit(HandshakeTimeout, CancellationToken.None);
+        using var aborting = limit.Token.Register(stream.Dispose);
+        try
+        {
+            stream.Secure(
+                new()
+                {
+                    TargetHost = host,
+                    EnabledSslProtocols = tls.EnabledSslProtocols,
+                    CertificateChainPolicy = tls.CertificateChainPolicy,
+                    RemoteCertificateValidationCallback = tls.RemoteCertificateValidationCallback,
+                }
+            );
+        }
+        catch (Exception e)
+        {
+            // That includes the exceptions of the callback that checks the certificate.
+            throw limit.IsCancellationRequested
+                ? new OperationCanceledException(e.Message, new TimeoutException())
+                : new HttpRequestException(HttpRequestError.SecureConnectionError, e.Message, e);
         }
     }
 }

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -23,9 +24,13 @@ internal sealed class Cluster
 
     private static readonly ConcurrentDictionary<(string Servers, string? Token, string? Ca, string? Trusted), Cluster> _known = [];
 
+    /// <summary>The statements of the provider's own calls, which only find out what has become of earlier ones.</summary>
+    private static readonly CallStatement[] _nothing = [BoundStatement.Nothing.ForCall()];
+
     private readonly Uri[] _servers;
     private readonly LeaderFinder _leader;
     private readonly NearbyNode? _nearby;
+    private Outage? _outage;
     private int _current;
     private long _index;
 
@@ -65,7 +70,7 @@ internal sealed class Cluster
     public Func<CancellationToken, Task<string>>? StartLocalNode { get; set; }
 
     /// <summary>The clock for time limits and pauses. The simulator replaces it, like <see cref="Random"/>.</summary>
-    public TimeProvider Time { get; init; } = TimeProvider.System;
+    public TimeProvider Time { get; init; } = OwnTimers.Instance;
 
     /// <summary>Varies the pauses between attempts.</summary>
     public Random Random { get; init; } = Random.Shared;
@@ -84,6 +89,8 @@ internal sealed class Cluster
 
     /// <summary>The highest log index reflected by any response.</summary>
     public long Index => Volatile.Read(ref _index);
+
+    private Outage Outage => _outage ?? LazyInitializer.EnsureInitialized(ref _outage, () => new(Time));
 
     /// <exception cref="ArgumentException">The CA file cannot be read.</exception>
     public static Cluster Of(ParsedConnectionString settings) =>
@@ -226,11 +233,11 @@ internal sealed class Cluster
     {
         // A follower executes a write after the leader, so its response can take twice the time.
         var isUnlimited = request.Timeout == Timeout.InfiniteTimeSpan;
-        using var limit = new CancellationTokenSource(
+        using var limit = new TimeLimit(
             isUnlimited ? request.Timeout : WithGrace(request.MayWrite ? 2 * request.Timeout : request.Timeout),
+            cancellation,
             Time
         );
-        using var cancelling = cancellation.UnsafeRegister(static source => ((CancellationTokenSource)source!).Cancel(), limit);
         var start = Time.GetTimestamp();
         var mayBeDone = request.MayBeDone;
         var tokenRefusals = 0;
@@ -310,7 +317,7 @@ internal sealed class Cluster
                 throw Explain(request, reported, mayBeDone);
             }
 
-            await Task.Delay(pause, Time, cancellation).ConfigureAwait(false);
+            await Blocking.Delay(pause, cancellation, Time).ConfigureAwait(false);
         }
 
         TimeSpan? Left() => isUnlimited ? null : request.Timeout - Time.GetElapsedTime(start);
@@ -342,14 +349,12 @@ internal sealed class Cluster
     }
 
     /// <summary>A query without a table, whose index includes all acknowledged writes.</summary>
-    public static Call StrongRead(string database) =>
-        new(CallKind.Query, [BoundStatement.Nothing.ForCall()]) { Database = database, Options = CallOptions.Strong };
+    public static Call StrongRead(string database) => new(CallKind.Query, _nothing) { Database = database, Options = CallOptions.Strong };
 
     /// <summary>
     /// A write without changes. If it succeeds, no other write with its key ever will; if one has, it gets <c>id_reused</c>.
     /// </summary>
-    public static Call KeyTombstone(string database, string id) =>
-        new(CallKind.Batch, [BoundStatement.Nothing.ForCall()]) { Database = database, Id = id };
+    public static Call KeyTombstone(string database, string id) => new(CallKind.Batch, _nothing) { Database = database, Id = id };
 
     /// <summary>The <see cref="Call.TimeoutMs"/> for a time; for null, the longest that the node allows.</summary>
     public static int ToTimeoutMs(TimeSpan? time) => (int)Math.Clamp(time?.TotalMilliseconds ?? int.MaxValue, 1, int.MaxValue);
@@ -408,9 +413,30 @@ internal sealed class Cluster
     private async Task<Answer> SendAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation)
     {
         var start = Time.GetTimestamp();
+        var needsMajority = NeedsMajority(call);
+
+        // A call that finds out the result of an earlier write is never refused, because that result would stay unknown.
+        var mayBeRefused = needsMajority && !request.MayBeDone && call.Statements != _nothing;
+        if (mayBeRefused && Outage.TryBeginProbe())
+        {
+            await ProbeAsync(call.Database, request.Timeout, cancellation).ConfigureAwait(false);
+            (request, start) = (request with { Timeout = Left() }, Time.GetTimestamp());
+        }
+
         try
         {
-            return await AttemptAsync(call, request, streams, cancellation).ConfigureAwait(false);
+            var answer = await AttemptAsync(call, request, streams, cancellation).ConfigureAwait(false);
+            if (needsMajority)
+            {
+                Outage.End();
+            }
+
+            return answer;
+        }
+        catch (DistDbException e) when (needsMajority && Outage.IsShownBy(e))
+        {
+            Outage.Record(e.Failure!, start);
+            throw;
         }
         catch (DistDbException e)
             when (call.Id is not null
@@ -419,9 +445,7 @@ internal sealed class Cluster
         {
             // An attempt without a response may wait in a node that is frozen. With other data, the leader could still accept it: a
             // withdrawal that fails now succeeds after a deposit. So the refusal is final only once another write has used up its key.
-            var left =
-                request.Timeout == Timeout.InfiniteTimeSpan ? request.Timeout : Max(request.Timeout - Time.GetElapsedTime(start), _grace);
-            request = request with { Timeout = left, MayBeDone = true };
+            request = request with { Timeout = Left(), MayBeDone = true };
             try
             {
                 await AttemptAsync(KeyTombstone(call.Database, call.Id), request, streams: false, cancellation).ConfigureAwait(false);
@@ -435,8 +459,41 @@ internal sealed class Cluster
             throw Explain(request, refusal, mayBeDone: false);
         }
 
+        TimeSpan Left() =>
+            request.Timeout == Timeout.InfiniteTimeSpan ? request.Timeout : Max(request.Timeout - Time.GetElapsedTime(start), _grace);
+
         static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
     }
+
+    /// <summary>
+    /// Waits for the end of an <see cref="Outage"/>. The caller's own call is not suited for that: it may run for long or wait for the
+    /// write lock, and all others would keep failing although the cluster is back.
+    /// </summary>
+    /// <exception cref="DistDbException">The outage has lasted until the timeout.</exception>
+    private async Task ProbeAsync(string database, TimeSpan timeout, CancellationToken cancellation)
+    {
+        try
+        {
+            await SendAsync(StrongRead(database), new(timeout), streams: false, cancellation).ConfigureAwait(false);
+        }
+        catch (DistDbException e) when (!Outage.IsShownBy(e))
+        {
+            // For example, the database does not exist. The caller's own call gets this error too if it matters.
+            Outage.End();
+        }
+        finally
+        {
+            Outage.EndProbe();
+        }
+    }
+
+    private static bool NeedsMajority(Call call) =>
+        !call.Has(CallOptions.Offline)
+        && (
+            call.Has(CallOptions.Strong)
+            || call.Kind is CallKind.Exec or CallKind.Batch
+            || call is { Kind: CallKind.Begin, Mode: TransactionMode.Immediate or TransactionMode.Concurrent }
+        );
 
     private Task<Answer> AttemptAsync(Call call, ServerRequest request, bool streams, CancellationToken cancellation) =>
         SendAsync(

@@ -33,7 +33,7 @@ internal static class HttpClients
 
     private static HttpClient Create(string? ca) =>
         new(
-            ClientHandler.Create(
+            new ClientHandler(
                 new SslClientAuthenticationOptions
                 {
                     EnabledSslProtocols = CertificatePolicy.Protocols,

@@ -1,5 +1,6 @@
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -137,7 +138,7 @@ internal sealed class Route(Cluster home, string database, bool follows)
                 }
 
                 (Cluster, HasFollowed, mayBeDone) = (next, true, e.Outcome == DistDbOutcome.Unknown);
-                await Task.Delay(pause, cancellation).ConfigureAwait(false);
+                await Blocking.Delay(pause, cancellation).ConfigureAwait(false);
             }
         }
 

@@ -1,6 +1,7 @@
 using System.Data;
 using System.Data.Common;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -32,7 +33,7 @@ public sealed class DistDbTransaction : DbTransaction
     protected override DbConnection? DbConnection => _connection;
 
     /// <inheritdoc cref="CommitAsync"/>
-    public override void Commit() => CommitAsync(CancellationToken.None).GetAwaiter().GetResult();
+    public override void Commit() => Blocking.Run(() => CommitAsync(CancellationToken.None));
 
     /// <summary>
     /// Commits the transaction. If its node fails or does not respond, the result is requested from any node, which can take the
@@ -59,7 +60,7 @@ public sealed class DistDbTransaction : DbTransaction
     }
 
     /// <inheritdoc cref="RollbackAsync(CancellationToken)"/>
-    public override void Rollback() => RollbackAsync(CancellationToken.None).GetAwaiter().GetResult();
+    public override void Rollback() => Blocking.Run(() => RollbackAsync(CancellationToken.None));
 
     /// <summary>
     /// Rolls back the transaction. This succeeds even if the cluster is unavailable, and so does disposing the transaction. Neither
@@ -81,21 +82,21 @@ public sealed class DistDbTransaction : DbTransaction
     }
 
     /// <inheritdoc cref="SaveAsync"/>
-    public override void Save(string savepointName) => SaveAsync(savepointName).GetAwaiter().GetResult();
+    public override void Save(string savepointName) => Blocking.Run(() => SaveAsync(savepointName));
 
     /// <summary>Creates a savepoint for <see cref="RollbackAsync(string, CancellationToken)"/>.</summary>
     public override Task SaveAsync(string savepointName, CancellationToken cancellationToken = default) =>
         RunAsync("SAVEPOINT " + Quote(savepointName), cancellationToken);
 
     /// <inheritdoc cref="RollbackAsync(string, CancellationToken)"/>
-    public override void Rollback(string savepointName) => RollbackAsync(savepointName).GetAwaiter().GetResult();
+    public override void Rollback(string savepointName) => Blocking.Run(() => RollbackAsync(savepointName));
 
     /// <summary>Rolls back to a savepoint. The savepoint remains.</summary>
     public override Task RollbackAsync(string savepointName, CancellationToken cancellationToken = default) =>
         RunAsync("ROLLBACK TO " + Quote(savepointName), cancellationToken);
 
     /// <inheritdoc cref="ReleaseAsync"/>
-    public override void Release(string savepointName) => ReleaseAsync(savepointName).GetAwaiter().GetResult();
+    public override void Release(string savepointName) => Blocking.Run(() => ReleaseAsync(savepointName));
 
     /// <summary>Releases a savepoint. The changes since then remain part of the transaction.</summary>
     public override Task ReleaseAsync(string savepointName, CancellationToken cancellationToken = default) =>

@@ -1,5 +1,5 @@
-using System.Collections.Concurrent;
 using DistDb.Data.Calls;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -12,91 +12,35 @@ internal sealed class KeepAlive : IDisposable
     /// <summary>A fifth of the time after which nodes take a client for dead by default.</summary>
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(100);
-    private static readonly ConcurrentDictionary<WeakReference<KeepAlive>, bool> _all = [];
-    private static readonly AutoResetEvent _added = StartThread();
-
     private readonly Cluster _cluster;
     private readonly Uri _server;
     private readonly string _transaction;
-    private readonly WeakReference<KeepAlive> _reference;
-    private long _sentAt = TimeProvider.System.GetTimestamp();
-    private Task _sending = Task.CompletedTask;
+    private readonly ITimer _timer;
 
     /// <param name="cluster">Sends the requests.</param>
     /// <param name="server">The transaction's node.</param>
     /// <param name="transaction">The transaction's id.</param>
     public KeepAlive(Cluster cluster, Uri server, string transaction)
     {
-        (_cluster, _server, _transaction, _reference) = (cluster, server, transaction, new(this));
-        _all[_reference] = true;
-        _added.Set();
+        (_cluster, _server, _transaction) = (cluster, server, transaction);
+        _timer = OwnTimers.Instance.CreateTimer(Tick, new WeakReference<KeepAlive>(this), _interval, Timeout.InfiniteTimeSpan);
     }
 
-    public void Dispose() => _all.TryRemove(_reference, out _);
+    public void Dispose() => _timer.Dispose();
 
-    /// <summary>One thread serves all transactions. A timer would not fire while the application blocks its thread pool.</summary>
-    private static AutoResetEvent StartThread()
+    /// <summary>Sends a blocking call, because the application may have blocked its thread pool.</summary>
+    private static void Tick(object? reference)
     {
-        var added = new AutoResetEvent(initialState: false);
-        var thread = new Thread(() =>
+        if (((WeakReference<KeepAlive>)reference!).TryGetTarget(out var owner))
         {
-            while (added.WaitOne())
-            {
-                do
-                {
-                    Thread.Sleep(_tick);
-                } while (TickAll());
-            }
-        })
-        {
-            IsBackground = true,
-            Name = "DistDb keep-alive",
-        };
-
-        // Without the caller's execution context, which may refer to its connection.
-        thread.UnsafeStart();
-        return added;
-    }
-
-    /// <returns>Whether any transaction is open.</returns>
-    private static bool TickAll()
-    {
-        ThreadPoolGrowth.RestoreIfIdle();
-        foreach (var (reference, _) in _all)
-        {
-            if (reference.TryGetTarget(out var owner))
-            {
-                owner.Tick();
-            }
-            else
-            {
-                _all.TryRemove(reference, out _);
-            }
-        }
-
-        return !_all.IsEmpty;
-    }
-
-    private void Tick()
-    {
-        if (TimeProvider.System.GetElapsedTime(_sentAt) < _interval)
-        {
-            return;
-        }
-
-        if (_sending.IsCompleted)
-        {
-            (_sentAt, _sending) = (TimeProvider.System.GetTimestamp(), SendAsync());
-        }
-        else
-        {
-            ThreadPoolGrowth.GrowIfBlocked();
+            _ = Blocking.RunInBackground(owner.SendAsync);
         }
     }
 
-    private async Task SendAsync()
+    /// <returns>Whether another sign of life will follow.</returns>
+    private async Task<bool> SendAsync()
     {
+        var sentAt = TimeProvider.System.GetTimestamp();
         var call = new Call(CallKind.Continue, []) { Transaction = _transaction };
         try
         {
@@ -105,11 +49,14 @@ internal sealed class KeepAlive : IDisposable
         catch (Exception e) when (e is ObjectDisposedException or OperationCanceledException or NodeFailure { IsRetryable: false })
         {
             // The HTTP client or the transaction is gone. The next statement reports why.
-            Dispose();
+            return false;
         }
         catch (NodeFailure)
         {
             // The node may be reachable again before the transaction expires.
         }
+
+        var left = _interval - TimeProvider.System.GetElapsedTime(sentAt);
+        return _timer.Change(left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
     }
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -197,12 +198,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             Counters = session.Counters,
             TimeoutMs = Cluster.ToTimeoutMs(timeout == Timeout.InfiniteTimeSpan ? null : timeout),
         };
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        if (timeout != Timeout.InfiniteTimeSpan)
-        {
-            limit.CancelAfter(Cluster.WithGrace(timeout));
-        }
-
+        using var limit = new TimeLimit(timeout == Timeout.InfiniteTimeSpan ? timeout : Cluster.WithGrace(timeout), cancellation);
         try
         {
             try
@@ -375,8 +371,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             return;
         }
 
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(_rollbackTimeout);
+        using var limit = new TimeLimit(_rollbackTimeout, cancellation);
         try
         {
             await route.Cluster.TryAsync(server, new(CallKind.Rollback, []) { Transaction = id }, limit.Token).ConfigureAwait(false);

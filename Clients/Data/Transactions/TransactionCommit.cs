@@ -1,5 +1,6 @@
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -83,8 +84,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
             Id = _id.ToString(),
             Counters = counters,
         };
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(timeout);
+        using var limit = new TimeLimit(timeout, cancellation);
         var mayBeDone = false;
         try
         {
@@ -120,7 +120,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
                     }
                 }
 
-                await Task.Delay(_pause, limit.Token).ConfigureAwait(false);
+                await Blocking.Delay(_pause, limit.Token).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException e)

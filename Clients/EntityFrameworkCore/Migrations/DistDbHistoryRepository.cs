@@ -1,4 +1,5 @@
 using System.Globalization;
+using DistDb.Data.Threading;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.EntityFrameworkCore.Migrations;
 using Microsoft.EntityFrameworkCore.Sqlite.Migrations.Internal;
@@ -26,7 +27,7 @@ internal sealed class DistDbHistoryRepository(HistoryRepositoryDependencies depe
     private RelationalCommandParameterObject Parameters =>
         new(Dependencies.Connection, null, null, Dependencies.CurrentContext.Context, Dependencies.CommandLogger, CommandSource.Migrations);
 
-    public override IMigrationsDatabaseLock AcquireDatabaseLock() => AcquireDatabaseLockAsync().GetAwaiter().GetResult();
+    public override IMigrationsDatabaseLock AcquireDatabaseLock() => Blocking.Run(() => AcquireDatabaseLockAsync());
 
     public override async Task<IMigrationsDatabaseLock> AcquireDatabaseLockAsync(CancellationToken cancellationToken = default)
     {
@@ -78,7 +79,7 @@ internal sealed class DistDbHistoryRepository(HistoryRepositoryDependencies depe
                 throw new InvalidOperationException("Another process is migrating the database. Nothing was changed; migrate again later.");
             }
 
-            await Task.Delay(_retryDelay, cancellationToken).ConfigureAwait(false);
+            await Blocking.Delay(_retryDelay, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -143,7 +144,7 @@ internal sealed class DistDbHistoryRepository(HistoryRepositoryDependencies depe
         IHistoryRepository IMigrationsDatabaseLock.HistoryRepository => repository;
 
         public IMigrationsDatabaseLock ReacquireIfNeeded(bool connectionReopened, bool? transactionRestarted) =>
-            ReacquireIfNeededAsync(connectionReopened, transactionRestarted).GetAwaiter().GetResult();
+            Blocking.Run(() => ReacquireIfNeededAsync(connectionReopened, transactionRestarted));
 
         public async Task<IMigrationsDatabaseLock> ReacquireIfNeededAsync(
             bool connectionReopened,
@@ -159,7 +160,7 @@ internal sealed class DistDbHistoryRepository(HistoryRepositoryDependencies depe
             return this;
         }
 
-        public void Dispose() => repository.ReleaseAsync().GetAwaiter().GetResult();
+        public void Dispose() => Blocking.Run(repository.ReleaseAsync);
 
         public async ValueTask DisposeAsync() => await repository.ReleaseAsync().ConfigureAwait(false);
     }

@@ -1,5 +1,6 @@
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 using Microsoft.EntityFrameworkCore.Storage;
 
 namespace DistDb.EntityFrameworkCore.Storage;
@@ -41,7 +42,7 @@ internal sealed class DistDbDatabaseCreator(
         }
     }
 
-    public override bool Exists() => ExistsAsync().GetAwaiter().GetResult();
+    public override bool Exists() => Blocking.Run(() => ExistsAsync());
 
     public override async Task<bool> ExistsAsync(CancellationToken cancellationToken = default)
     {
@@ -56,17 +57,17 @@ internal sealed class DistDbDatabaseCreator(
         }
     }
 
-    public override void Create() => CreateAsync().GetAwaiter().GetResult();
+    public override void Create() => Blocking.Run(() => CreateAsync());
 
     public override Task CreateAsync(CancellationToken cancellationToken = default) =>
         ExecuteAsync($"CREATE DATABASE IF NOT EXISTS {QuotedName}", cancellationToken);
 
-    public override void Delete() => DeleteAsync().GetAwaiter().GetResult();
+    public override void Delete() => Blocking.Run(() => DeleteAsync());
 
     public override Task DeleteAsync(CancellationToken cancellationToken = default) =>
         ExecuteAsync($"DROP DATABASE IF EXISTS {QuotedName}", cancellationToken);
 
-    public override bool HasTables() => HasTablesAsync().GetAwaiter().GetResult();
+    public override bool HasTables() => Blocking.Run(() => HasTablesAsync());
 
     public override async Task<bool> HasTablesAsync(CancellationToken cancellationToken = default) =>
         await ExecuteAsync(

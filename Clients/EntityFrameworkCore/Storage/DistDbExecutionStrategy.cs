@@ -77,5 +77,7 @@ internal sealed class DistDbExecutionStrategy(ExecutionStrategyDependencies depe
     /// After the command timeout, the connection has already tried all nodes repeatedly, so another attempt would fail too.
     /// </summary>
     protected override bool ShouldRetryOn(Exception exception) =>
-        _started != 0 && exception is DistDbException { IsTransient: true } && TimeProvider.System.GetElapsedTime(_started) < TimeLimit;
+        _started != 0
+        && exception is DistDbException { IsTransient: true, IsRefusedInOutage: false }
+        && TimeProvider.System.GetElapsedTime(_started) < TimeLimit;
 }

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using DistDb.Data;
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Sqlite.Files;
 
@@ -36,7 +37,7 @@ internal sealed class RemoteDatabase : IDisposable
     public static RemoteDatabase Open(DistDbDataSource source)
     {
         var connection = source.CreateConnection();
-        ThreadPoolGrowth.Wait(connection.OpenAsync());
+        connection.Open();
         return new(connection);
     }
 
@@ -77,8 +78,8 @@ internal sealed class RemoteDatabase : IDisposable
         _connection.Consistency = OwnConsistency;
         using var command = _connection.CreateCommand();
         command.CommandText = "SELECT type, name, sql FROM sqlite_master WHERE sql LIKE '%localtime%' OR sql LIKE '%utc%'";
-        using var rows = ThreadPoolGrowth.Wait(command.ExecuteReaderAsync());
-        while (ThreadPoolGrowth.Wait(rows.ReadAsync()))
+        using var rows = command.ExecuteReader();
+        while (rows.Read())
         {
             if (LocalTime.IsUsedBy(rows.GetString(2), []))
             {
@@ -130,11 +131,11 @@ internal sealed class RemoteDatabase : IDisposable
         _ = Run("SELECT 1");
         _ = Transfer(
             server => new(HttpMethod.Get, new Uri(server, $"/backup/{Uri.EscapeDataString(Name)}")),
-            async (content, cancellation) =>
+            (content, cancellation) =>
             {
                 using var file = File.Create(path);
-                await content.CopyToAsync(file, cancellation).ConfigureAwait(false);
-                return path;
+                content.CopyTo(file, context: null, cancellation);
+                return Task.FromResult(path);
             }
         );
     }
@@ -145,7 +146,7 @@ internal sealed class RemoteDatabase : IDisposable
         _connection.Consistency = consistency;
         using var command = _connection.CreateCommand();
         command.CommandText = sql;
-        return ThreadPoolGrowth.Wait(command.ExecuteScalarAsync());
+        return command.ExecuteScalar();
     }
 
     public void Dispose() => _connection.Dispose();
@@ -171,7 +172,7 @@ internal sealed class RemoteDatabase : IDisposable
             PrefersLeader = cluster.ChoosesNodes,
             RetryTimeMax = _connection.DefaultTimeout == 0 ? null : TimeSpan.FromSeconds(_connection.DefaultTimeout),
         };
-        return ThreadPoolGrowth.Wait(cluster.SendAsync(limits, AttemptAsync, CancellationToken.None));
+        return Blocking.Run(() => cluster.SendAsync(limits, AttemptAsync, CancellationToken.None));
 
         async Task<T> AttemptAsync(Uri server, TimeSpan? left, CancellationToken limit)
         {

@@ -1,12 +1,20 @@
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Api.Calls;
 
 /// <summary>Gives calls the limits that the web server gives requests. Thread safe.</summary>
-internal sealed class CallAdmission(RequestTimeouts timeouts, Authority authority, Gates gates, MemoryBudget budget, HttpLimits limits)
+internal sealed class CallAdmission(
+    RequestTimeouts timeouts,
+    Authority authority,
+    Gates gates,
+    MemoryBudget budget,
+    HttpLimits limits,
+    NodeRuntime runtime
+)
 {
     /// <summary>The time in which a long call must arrive.</summary>
     public TimeSpan UploadTimeout => timeouts.Default;
@@ -22,7 +30,7 @@ internal sealed class CallAdmission(RequestTimeouts timeouts, Authority authorit
             throw new RequestRejectedException(Problem.BodyTooLarge(RequestErrors.BodyLimit));
         }
 
-        var running = new RunningCall(access, shownToken, gates, budget, authority);
+        var running = new RunningCall(access, shownToken, gates, budget, authority, runtime);
         if (!running.Memory.TryResize(bytes))
         {
             running.Dispose();

@@ -174,7 +174,7 @@ internal sealed partial class CallService(
                 await output.SendAsync(WithOrigin(first), rest.Stopped);
 
                 // The current thread has other calls to begin, or is that of the application.
-                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+                await Task.Yield();
                 var batch = await rest.NextAsync(rows);
                 while (!batch.IsLast)
                 {

@@ -2,6 +2,7 @@ using DistDb.Data.Calls;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 
@@ -17,6 +18,7 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
 {
     private static readonly object _released = new();
 
+    private readonly NodeRuntime _runtime;
     private readonly Gate.Slot _slot;
     private readonly CancellationTokenSource _stop = new();
 
@@ -29,8 +31,9 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
     /// <param name="access">The client's permissions.</param>
     /// <param name="shownToken">The client's token as sent, or null.</param>
     /// <exception cref="RequestRejectedException">The node has too many requests.</exception>
-    public RunningCall(ClientAccess access, string? shownToken, Gates gates, MemoryBudget budget, Authority authority)
+    public RunningCall(ClientAccess access, string? shownToken, Gates gates, MemoryBudget budget, Authority authority, NodeRuntime runtime)
     {
+        _runtime = runtime;
         _slot = gates.Requests.Enter(access.Share);
         (Access, ShownToken, Caller) = (access with { Watch = this }, shownToken, access.Caller);
         (Memory, Authority) = (budget.Open(access.Share), authority);
@@ -56,7 +59,7 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
     public Failure? Refusal => Volatile.Read(ref _state) as Failure;
 
     /// <summary>Stops it without waiting. The call does not continue on this thread.</summary>
-    public void Cancel() => _ = _stop.CancelAsync();
+    public void Cancel() => _ = _runtime.CancelAsync(_stop);
 
     public void End(Failure reason)
     {
@@ -98,7 +101,7 @@ internal sealed class RunningCall : IRequestWatch, Authority.IWatched, IDisposab
         Interlocked.Add(ref _creditBytes, -bytes);
         while (Volatile.Read(ref _creditBytes) <= 0)
         {
-            var granted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            var granted = _runtime.NewCompletion();
             _ = Interlocked.Exchange(ref _granted, granted);
             if (Volatile.Read(ref _creditBytes) <= 0)
             {

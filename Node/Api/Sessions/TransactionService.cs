@@ -3,6 +3,7 @@ using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
@@ -49,7 +50,8 @@ internal sealed class TransactionService(
     TransactionRegistry registry,
     SchemaGate schema,
     StreamStore store,
-    StreamTokenSigner seal
+    StreamTokenSigner seal,
+    NodeRuntime runtime
 )
 {
     /// <summary>
@@ -134,7 +136,7 @@ internal sealed class TransactionService(
             return new(StateOf(kept.Transaction), unsettled);
         }
 
-        await kept.Gate.WaitAsync(cancellation);
+        await runtime.EnterAsync(kept.Gate, Timeout.InfiniteTimeSpan, cancellation);
         try
         {
             List<StatementResult> results = [];

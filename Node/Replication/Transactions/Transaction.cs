@@ -1221,7 +1221,8 @@ internal sealed class Transaction(
             ? NodeAvailability.Stopping
             : new(
                 FailureCode.NoQuorum,
-                $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up; reads still work."
+                $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up. Until then, "
+                    + "only reads with the consistency \"local\" work."
             );
 
     private static Failure Ended { get; } = new(FailureCode.NoSuchTransaction, "The transaction has ended.");

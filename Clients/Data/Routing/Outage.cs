@@ -1,0 +1,105 @@
+using DistDb.Data.Core;
+
+namespace DistDb.Data;
+
+/// <summary>
+/// Tracks whether a cluster has been without a majority for so long that calls have timed out. One call then keeps trying, and the others
+/// fail at once. Otherwise each request of a web application would block a thread for its whole timeout (ADR 59). Thread safe.
+/// </summary>
+/// <param name="time">The clock.</param>
+internal sealed class Outage(TimeProvider time)
+{
+    /// <summary>A failover is shorter than this. A call with a short timeout that fails during one must not make the others fail.</summary>
+    private static readonly TimeSpan _durationMin = TimeSpan.FromSeconds(10);
+
+    /// <summary>If no call has tried for this long, the cluster may have recovered unnoticed, and the outage is forgotten.</summary>
+    private static readonly TimeSpan _memory = TimeSpan.FromSeconds(5);
+
+    private long _succeededAt;
+
+    // Guards the next fields. The times are timestamps.
+    private readonly object _lock = new();
+    private volatile NodeFailure? _failure;
+    private long _beganAt;
+    private long _failedAt;
+    private bool _isProbing;
+
+    /// <summary>Whether a call has failed because it reached no majority.</summary>
+    public static bool IsShownBy(DistDbException error) => error.Failure?.Code is ErrorCodes.NoQuorum or DistDbException.Unreachable;
+
+    /// <summary>A call has reached a majority.</summary>
+    public void End()
+    {
+        Volatile.Write(ref _succeededAt, time.GetTimestamp());
+        if (_failure is not null)
+        {
+            lock (_lock)
+            {
+                _failure = null;
+            }
+        }
+    }
+
+    /// <summary>A call has given up without reaching a majority.</summary>
+    /// <param name="failure">Its failure.</param>
+    /// <param name="startedAt">The timestamp of its first attempt.</param>
+    public void Record(NodeFailure failure, long startedAt)
+    {
+        lock (_lock)
+        {
+            if (_failure is null || time.GetElapsedTime(_failedAt, startedAt) > _memory)
+            {
+                _beganAt = Math.Max(startedAt, Volatile.Read(ref _succeededAt));
+            }
+
+            (_failure, _failedAt) = (failure, time.GetTimestamp());
+        }
+    }
+
+    /// <summary>Decides what a call that needs a majority does.</summary>
+    /// <returns>True if the caller must find out whether an outage is over, and then call <see cref="EndProbe"/>.</returns>
+    /// <exception cref="DistDbException">Another call is finding that out.</exception>
+    public bool TryBeginProbe()
+    {
+        if (_failure is null)
+        {
+            return false;
+        }
+
+        lock (_lock)
+        {
+            if (_failure is not { } failure || time.GetElapsedTime(_beganAt, _failedAt) < _durationMin)
+            {
+                return false;
+            }
+
+            if (!_isProbing)
+            {
+                return _isProbing = time.GetElapsedTime(_failedAt) <= _memory;
+            }
+
+            throw new DistDbException(
+                $"The cluster has been unavailable for {time.GetElapsedTime(_beganAt).TotalSeconds:0} s, so this command was not sent. "
+                    + $"Another command keeps trying; try again later. The last failure was: {failure.Message}",
+                failure.Code,
+                isTransient: true,
+                DistDbOutcome.NotDone,
+                failure
+            )
+            {
+                Server = failure.Server,
+                HttpStatus = failure.Status,
+                IsRefusedInOutage = true,
+            };
+        }
+    }
+
+    /// <summary>Lets the next call find out whether the outage is over.</summary>
+    public void EndProbe()
+    {
+        lock (_lock)
+        {
+            _isProbing = false;
+        }
+    }
+}
