@@ -26,14 +26,16 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     /// <summary>In a response, the id of the node's cluster. In a request, the id of the only cluster that may execute it.</summary>
     public const string ClusterHeader = "X-DistDb-Cluster";
 
-    /// <summary>The id of a cluster that is not formed yet, or whose nodes have not responded.</summary>
-    public static readonly string Unformed = Guid.Empty.ToString();
+    private static readonly string _unformed = Guid.Empty.ToString();
 
     private readonly AuthenticationHeaderValue? _authorization = token is null ? null : new("Bearer", token);
 
     // The last id from a given address, and the last of them that has responded.
     private volatile string? _clusterId = clusterId;
     private volatile Uri? _responder;
+
+    /// <summary>The id of the cluster at the given addresses; null if no response has contained it yet.</summary>
+    public Guid? ClusterId => Guid.TryParse(_clusterId, out var id) ? id : null;
 
     /// <summary>The cluster that a response comes from; null if it names none.</summary>
     public static string? ClusterIdOf(HttpResponseMessage response) =>
@@ -159,7 +161,7 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
     /// </summary>
     public async Task<string?> FindClusterIdAsync(CancellationToken cancellation)
     {
-        foreach (var server in given.OrderBy(server => server != _responder).TakeWhile(_ => (_clusterId ?? Unformed) == Unformed))
+        foreach (var server in given.OrderBy(server => server != _responder).TakeWhile(_ => (_clusterId ?? _unformed) == _unformed))
         {
             try
             {
@@ -177,7 +179,7 @@ internal sealed class NodeHttp(HttpClient http, string? token, IReadOnlyList<Uri
             }
         }
 
-        return _clusterId ?? (given.Count > 0 ? Unformed : null);
+        return _clusterId ?? (given.Count > 0 ? _unformed : null);
     }
 
     [SuppressMessage("Security", "CA5350", Justification = "The protocol prescribes it, and it protects nothing.")]

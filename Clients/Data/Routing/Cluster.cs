@@ -69,6 +69,12 @@ internal sealed class Cluster
     /// <summary>Starts the node in this process without a time limit, and returns its version of SQLite; null without one.</summary>
     public Func<CancellationToken, Task<string>>? StartLocalNode { get; set; }
 
+    /// <summary>Returns the cluster's id from the node in this process, or null; null without such a node.</summary>
+    public Func<Guid?>? FindLocalId { get; set; }
+
+    /// <summary>The cluster's id; empty if it is not known yet.</summary>
+    public Guid Id => FindLocalId?.Invoke() ?? Http.ClusterId ?? Guid.Empty;
+
     /// <summary>The clock for time limits and pauses. The simulator replaces it, like <see cref="Random"/>.</summary>
     public TimeProvider Time { get; init; } = OwnTimers.Instance;
 

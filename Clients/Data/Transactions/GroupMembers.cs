@@ -53,10 +53,7 @@ internal sealed class GroupMembers
     {
         foreach (var member in Volatile.Read(ref _members))
         {
-            if (
-                !database.Equals(member.Database, StringComparison.OrdinalIgnoreCase)
-                || !await MayBeSameAsync(reader, member.Cluster, cancellation).ConfigureAwait(false)
-            )
+            if (!database.Equals(member.Database, StringComparison.OrdinalIgnoreCase) || !MayBeSame(reader.Id, member.Cluster.Id))
             {
                 continue;
             }
@@ -78,11 +75,5 @@ internal sealed class GroupMembers
     }
 
     /// <summary>Different connection strings may lead to one cluster. An outage of another cluster must not delay the read.</summary>
-    private static async ValueTask<bool> MayBeSameAsync(Cluster one, Cluster other, CancellationToken cancellation) =>
-        one == other
-        || await one.Http.FindClusterIdAsync(cancellation).ConfigureAwait(false) is not { } id
-        || await other.Http.FindClusterIdAsync(cancellation).ConfigureAwait(false) is not { } otherId
-        || id == otherId
-        || NodeHttp.Unformed == id
-        || NodeHttp.Unformed == otherId;
+    private static bool MayBeSame(Guid cluster, Guid other) => cluster == other || cluster == Guid.Empty || other == Guid.Empty;
 }

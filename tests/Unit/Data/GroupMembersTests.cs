@@ -11,16 +11,17 @@ public sealed class GroupMembersTests : ICallTransport, IDisposable
     private readonly DistDbConnection _holder;
     private NodeFailure? _flushFailure;
 
-    public GroupMembersTests() => _holder = Open("http://a", "Database=shop", clusterId: "1");
+    public GroupMembersTests() => _holder = Open("http://a", "Database=shop", clusterId: 1);
 
     public void Dispose() => _holder.Dispose();
 
     [Theory]
-    [InlineData("Database=Shop", "1", "a: flush, b: Query, b: Query")]
-    [InlineData("Database=shop;Consistency=local", "1", "b: Query, b: Query")]
-    [InlineData("Database=other", "1", "b: Query, b: Query")]
-    [InlineData("Database=shop", "2", "b: Query, b: Query")]
-    public void Read_of_the_same_database_first_has_the_group_send_its_commits(string settings, string clusterId, string expected)
+    [InlineData("Database=Shop", 1, "a: flush, b: Query, b: Query")]
+    [InlineData("Database=shop", 0, "a: flush, b: Query, b: Query")]
+    [InlineData("Database=shop;Consistency=local", 1, "b: Query, b: Query")]
+    [InlineData("Database=other", 1, "b: Query, b: Query")]
+    [InlineData("Database=shop", 2, "b: Query, b: Query")]
+    public void Read_of_the_same_database_first_has_the_group_send_its_commits(string settings, int clusterId, string expected)
     {
         using var reader = Open("http://b", settings, clusterId);
         using var transaction = _holder.BeginTransaction();
@@ -34,7 +35,7 @@ public sealed class GroupMembersTests : ICallTransport, IDisposable
     [Fact]
     public void Transaction_that_has_ended_delays_no_read()
     {
-        using var reader = Open("http://b", "Database=shop", clusterId: "1");
+        using var reader = Open("http://b", "Database=shop", clusterId: 1);
         _holder.BeginTransaction().Commit();
         _holder.BeginTransaction().Rollback();
 
@@ -47,7 +48,7 @@ public sealed class GroupMembersTests : ICallTransport, IDisposable
     public void Transaction_fails_instead_of_the_read_if_its_node_does_not_confirm_the_commits()
     {
         _flushFailure = NodeFailure.Unreachable(new("http://a"), "it is down", mayBeDone: false);
-        using var reader = Open("http://b", "Database=shop", clusterId: "1");
+        using var reader = Open("http://b", "Database=shop", clusterId: 1);
         using var transaction = _holder.BeginTransaction();
 
         Read(reader);
@@ -84,9 +85,10 @@ public sealed class GroupMembersTests : ICallTransport, IDisposable
         command.ExecuteNonQuery();
     }
 
-    private DistDbConnection Open(string server, string settings, string clusterId)
+    /// <param name="clusterId">One digit; 0 if the cluster's id is not known.</param>
+    private DistDbConnection Open(string server, string settings, int clusterId)
     {
-        var cluster = new Cluster([new(server)], new(HttpClients.Of(ca: null), token: null, given: [], clusterId))
+        var cluster = new Cluster([new(server)], new(HttpClients.Of(ca: null), token: null, given: [], $"{Guid.Empty.ToString()[..^1]}{clusterId}"))
         {
             Transport = this,
             ServerVersion = "",
