@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 
 namespace DistDb.Data;
@@ -16,6 +17,7 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
 
     // The open or lost transaction; after its end, the last one.
     private ServerTransaction? _transaction;
+    private long _totalChanges;
 
     /// <summary>The settings, and the state of the transaction.</summary>
     public SqlSession Sql { get; } = new(options.ForeignKeys ? SessionSettings.None : SessionSettings.WithoutForeignKeys);
@@ -48,7 +50,17 @@ internal sealed class Session(DistDbConnection connection, ParsedConnectionStrin
     public Task RestartAsync(CancellationToken cancellation) => _transaction!.RestartAsync(cancellation);
 
     /// <summary>Stores the counters of a response, if it has any.</summary>
-    public void Record(SessionCounters? counters) => Counters = counters ?? Counters;
+    public void Record(SessionCounters? counters) => Counters = counters is null ? Counters : counters with { TotalChanges = null };
+
+    /// <summary>Stores the counters of a successful call, and adds its changed rows to <c>total_changes()</c>.</summary>
+    public void RecordAnswer(Answer answer)
+    {
+        Record(answer.Counters);
+        _totalChanges += answer.Results.Sum(result => Math.Max(result.RowsAffected ?? 0, 0));
+    }
+
+    /// <summary>The counters for a call that begins with this statement, or that has none.</summary>
+    public SessionCounters CountersFor(StatementShape? first) => Counters.For(first, _totalChanges);
 
     /// <summary>Begins a transaction. Nothing is sent until its first statement, or <see cref="TakeWriteLockAsync"/>.</summary>
     /// <exception cref="DistDbException">A transaction is open, or <c>PRAGMA query_only</c> forbids it.</exception>

@@ -357,7 +357,7 @@ internal sealed class Execution
 
         // Otherwise the cluster of a new database would depend on whether this process has already followed the connection's own.
         var route = statement.IsAboutDatabase ? new(_connection.Cluster, _connection.Database, follows: false) : Route;
-        var call = NewCall(route, kind, [statement.ForCall()], _connection.ReadOptions);
+        var call = NewCall(route, kind, [statement.ForCall()], _connection.ReadOptions) with { Counters = _session.CountersFor(statement) };
         try
         {
             var answer =
@@ -432,7 +432,7 @@ internal sealed class Execution
         }
 
         route.Ids.Release(id);
-        _session.Record(answer.Counters);
+        _session.RecordAnswer(answer);
 
         // After a move, the call's index belongs to another log than the answer's.
         if (answer is { IsTentative: false, Results: [{ RowsAffected: not null }, ..] } && !route.HasFollowed)

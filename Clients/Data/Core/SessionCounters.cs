@@ -13,4 +13,19 @@ internal sealed record SessionCounters(long? LastInsertRowid, long? Changes)
 
     /// <summary>The values without a connection, and after a write with an unknown outcome.</summary>
     public static SessionCounters Unknown { get; } = new(null, null);
+
+    /// <summary>The value of <c>total_changes()</c>; null unless a query calls it (<see cref="For"/>).</summary>
+    public long? TotalChanges { get; init; }
+
+    /// <summary>
+    /// The values to send with a statement. The connection adds up the total itself, and sends it only with a query that needs it, so that
+    /// it never enters the log.
+    /// </summary>
+    /// <param name="statement">The statement, which shares its request with no other; null if there is none.</param>
+    /// <param name="totalChanges">The number of rows that the connection's statements have changed.</param>
+    public SessionCounters For(StatementShape? statement, long totalChanges) =>
+        this with
+        {
+            TotalChanges = statement is { ReadsTotalChanges: true } ? totalChanges : null,
+        };
 }

@@ -114,7 +114,9 @@ internal sealed class SqlSession(SessionSettings settings, SessionState state = 
 
     /// <summary>Whether a statement can share the request of the one before it, because its step would be to send it as it is.</summary>
     public bool MayFollow(StatementShape statement) =>
-        !statement.IsOfSession && !IsForbidden(statement) && (IsAutocommit || _pending.Count == 0 || statement.IsRead);
+        statement is { IsOfSession: false, ReadsTotalChanges: false }
+        && !IsForbidden(statement)
+        && (IsAutocommit || _pending.Count == 0 || statement.IsRead);
 
     /// <summary>
     /// Recognizes a whole transaction that writes. Its owner can send the statements between BEGIN and COMMIT as one write, which needs one

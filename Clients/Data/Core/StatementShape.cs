@@ -41,6 +41,9 @@ internal record StatementShape
     /// <summary>Whether it inserts, updates or deletes rows.</summary>
     public bool ChangesRows => IsChangeOfRows(Verb);
 
+    /// <summary>Whether it is a query that may call <c>total_changes()</c>.</summary>
+    public bool ReadsTotalChanges => Sql.Contains("total_changes", StringComparison.OrdinalIgnoreCase) && IsRead;
+
     /// <summary>Whether the <see cref="SqlSession"/> executes it, not a node.</summary>
     public bool IsOfSession => Control is not null || Pragma is { IsOfSession: true };
 
@@ -51,8 +54,10 @@ internal record StatementShape
     /// <summary>Whether it creates or drops a database.</summary>
     public bool IsAboutDatabase => FirstWord is "CREATE" or "DROP" && FirstWords(2) is [_, "DATABASE"];
 
-    /// <summary>Whether it cannot share a write with other statements: its result depends on the node, or it is about a database.</summary>
-    public bool StandsAlone => Pragma is { IsStored: false } || (IsRead && ReadsStateOfNode()) || IsAboutDatabase;
+    /// <summary>
+    /// Whether it cannot share a write with other statements: its result depends on the node or the connection, or it is about a database.
+    /// </summary>
+    public bool StandsAlone => Pragma is { IsStored: false } || (IsRead && ReadsStateOfNode()) || ReadsTotalChanges || IsAboutDatabase;
 
     /// <summary>Whether it creates a temporary table or view.</summary>
     public bool CreatesTemporary =>

@@ -133,7 +133,10 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
     public SessionCounters ReadCounters()
     {
         var has = ReadByte();
-        return new((has & 1) != 0 ? ReadSigned() : null, (has & 2) != 0 ? ReadSigned() : null);
+        return new((has & 1) != 0 ? ReadSigned() : null, (has & 2) != 0 ? ReadSigned() : null)
+        {
+            TotalChanges = (has & 4) != 0 ? ReadSigned() : null,
+        };
     }
 
     /// <summary>Reads a fixed number of bytes without a length prefix.</summary>

@@ -150,10 +150,14 @@ internal sealed class WireWriter
         }
     }
 
-    /// <summary>Writes which counters are known (1: the rowid, 2: the changes), followed by those.</summary>
+    /// <summary>Writes which counters are known (1: the rowid, 2: the changes, 4: the total), followed by those.</summary>
     public void WriteCounters(SessionCounters counters)
     {
-        WriteByte((byte)((counters.LastInsertRowid is null ? 0 : 1) | (counters.Changes is null ? 0 : 2)));
+        WriteByte(
+            (byte)(
+                (counters.LastInsertRowid is null ? 0 : 1) | (counters.Changes is null ? 0 : 2) | (counters.TotalChanges is null ? 0 : 4)
+            )
+        );
         if (counters.LastInsertRowid is { } rowid)
         {
             WriteSigned(rowid);
@@ -162,6 +166,11 @@ internal sealed class WireWriter
         if (counters.Changes is { } changes)
         {
             WriteSigned(changes);
+        }
+
+        if (counters.TotalChanges is { } total)
+        {
+            WriteSigned(total);
         }
     }
 

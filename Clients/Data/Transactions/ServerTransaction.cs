@@ -81,7 +81,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
 
         // An error discards the results before it. So a statement that may need the master begins a request, and a savepoint has its own.
         var following = statements
-            .Take(first.Control is null ? 1..RequestStatementsMax : 0..0)
+            .Take(first is { Control: null, ReadsTotalChanges: false } ? 1..RequestStatementsMax : 0..0)
             .TakeWhile(next => session.Sql.MayFollow(next) && (_place is null || first.MayChangeSchema || !next.MayChangeSchema));
         return await SendAsync([first, .. following], timeout, cancellation).ConfigureAwait(false);
     }
@@ -165,7 +165,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                     ? ContinueAsync(place, statements, timeout, cancellation)
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
-            session.Record(answer.Counters);
+            session.RecordAnswer(answer);
             if (answer.IsTentative && _member is null && _place is var (server, id))
             {
                 route.Cluster.Members.Add(_member = new(route.Cluster, route.Database, server, id));
@@ -195,7 +195,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         var step = new Call(CallKind.Continue, [.. statements.Select(statement => statement.ForCall())])
         {
             Transaction = place.Id,
-            Counters = session.Counters,
+            Counters = session.CountersFor(statements is [var first, ..] ? first : null),
             TimeoutMs = Cluster.ToTimeoutMs(timeout == Timeout.InfiniteTimeSpan ? null : timeout),
         };
         using var limit = new TimeLimit(timeout == Timeout.InfiniteTimeSpan ? timeout : Cluster.WithGrace(timeout), cancellation);
@@ -283,7 +283,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 | _options.ReadOptions,
             DurationMs = _options.Duration is { } duration ? Cluster.ToTimeoutMs(duration) : 0,
             MinIndex = minIndex,
-            Counters = session.Counters,
+            Counters = session.CountersFor(statements is [var first, ..] ? first : null),
         };
         try
         {

@@ -213,8 +213,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 return IsInternal(first) ? RefuseInternal()
                     : Is(schema, "temp"u8) && IsSchemaTable(first) && Is(second, "rootpage"u8) ? Ignore
                     : IsInWrite && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
-                    // It would return the counter of whichever connection executes it.
-                    : Is(first, "pragma_data_version"u8) ? Refuse("pragma_data_version is not available; use PRAGMA data_version.")
+                    // SchemaListing could not replace it, so it would return the counter of whichever connection executes it.
+                    : Is(first, "pragma_data_version"u8)
+                        ? Refuse("pragma_data_version is not available here; select FROM it in the query itself.")
                     : Allow;
 
             case AuthorizerAction.Insert:
@@ -232,9 +233,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                                 : "Use a constraint that depends only on the row."
                         )
                 );
-
-            case AuthorizerAction.Function when !forWrites && Is(second, "total_changes"u8):
-                return Refuse("total_changes() is not available: clients share SQLite's connections. Add up \"rows_affected\" instead.");
 
             case AuthorizerAction.Function:
                 return Is(second, "load_extension"u8) || Is(second, "fts3_tokenizer"u8)
@@ -307,7 +305,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <inheritdoc cref="IsUndeclaredShadow(ReadOnlySpan{byte})"/>
     public bool IsUndeclaredShadow(string table) => IsUndeclaredShadow(Encoding.UTF8.GetBytes(table));
 
-    /// <summary>Records that a write called one of <see cref="OwnStateFunctions"/>.</summary>
+    /// <summary>Records that a write called <c>total_changes()</c> or one of <see cref="OwnStateFunctions"/>.</summary>
     public void RefuseOwnStateFunction() =>
         Refusal =
             "total_changes(), sqlite_version(), sqlite_source_id(), sqlite_compileoption_*() and the like are not available in writes, "
@@ -480,6 +478,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         && (
             Is(function, "random"u8)
             || Is(function, "randomblob"u8)
+            || Is(function, "total_changes"u8)
             || OwnStateFunctions.Contains(Text(function))
             || MathFunctions.Contains(Text(function))
         );

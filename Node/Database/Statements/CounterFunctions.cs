@@ -5,8 +5,8 @@ using DistDb.Node.Database.Native;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Replaces <c>last_insert_rowid()</c> and <c>changes()</c> by functions that return the values of the client's connection, because many
-/// clients share a SQLite connection.
+/// Replaces <c>last_insert_rowid()</c>, <c>changes()</c> and <c>total_changes()</c> by functions that return the values of the client's
+/// connection, because many clients share a SQLite connection.
 /// <para>Within a statement that writes, rows and triggers change SQLite's own values, and SQLite restores them after each trigger. So
 /// they are set to markers before it, and the functions return the client's value while SQLite has the marker.</para>
 /// </summary>
@@ -44,6 +44,7 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
     {
         SqlFunction.Register(sqlite, database, "last_insert_rowid"u8, arguments: 0, SqlFunction.Flags, connection, CallLastInsertRowid);
         SqlFunction.Register(sqlite, database, "changes"u8, arguments: 0, SqlFunction.Flags, connection, CallChanges);
+        SqlFunction.Register(sqlite, database, "total_changes"u8, arguments: 0, SqlFunction.Flags, connection, CallTotalChanges);
     }
 
     /// <summary>Must be called before a statement that writes.</summary>
@@ -114,6 +115,32 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
 
     private static void CallChanges(Sqlite3 sqlite, nint context, int count, nint* arguments) =>
         Return(sqlite, context, Of(sqlite, context).Changes(), "changes()", "was an INSERT, UPDATE or DELETE", "rows_affected");
+
+    private static void CallTotalChanges(Sqlite3 sqlite, nint context, int count, nint* arguments) =>
+        Of(sqlite, context).ReturnTotalChanges(sqlite, context);
+
+    private void ReturnTotalChanges(Sqlite3 sqlite, nint context)
+    {
+        if (connection.Authorizer.IsInWrite)
+        {
+            // The log does not contain the total, so a replica could not repeat the write.
+            connection.Authorizer.RefuseOwnStateFunction();
+            SqlFunction.Fail(sqlite, context, "not authorized");
+        }
+        else if (Values?.TotalChanges is { } total)
+        {
+            sqlite.sqlite3_result_int64(context, total);
+        }
+        else
+        {
+            SqlFunction.Fail(
+                sqlite,
+                context,
+                "total_changes() is unknown, because this request has no connection, or calls the function through a view. Call it in the "
+                    + "query itself, or add up \"rows_affected\" of the earlier responses."
+            );
+        }
+    }
 
     private static void Return(Sqlite3 sqlite, nint context, long? value, string function, string source, string field)
     {

@@ -14,7 +14,6 @@ internal static unsafe class OwnStateFunctions
 
     private static readonly Dictionary<string, int> _argumentCounts = new(StringComparer.OrdinalIgnoreCase)
     {
-        ["total_changes"] = 0,
         [Version] = 0,
         ["sqlite_source_id"] = 0,
         ["fts5_source_id"] = 0,

@@ -69,8 +69,7 @@ internal static class PragmaRules
                 setsSameValue = true;
                 return pragma.IsOn ? QueryOnlyWithoutSession : null;
             case PragmaUse.Read when pragma is { Name: DataVersion, Argument: null } && !connection.Authorizer.IsInWrite:
-                // SQLite counts for each connection, and a client gets another one for each statement. The last entry is the same on all.
-                sql = $"SELECT {ReadValue(connection, "SELECT applied_index FROM _distdb_state")} AS {DataVersion}";
+                sql = SelectDataVersion(connection);
                 return null;
             case PragmaUse.Read when pragma.Name == SecureDelete:
                 // Nodes do overwrite deleted rows, but that alone does not erase a value, which is what applications want to know.
@@ -123,6 +122,14 @@ internal static class PragmaRules
                 return null;
         }
     }
+
+    /// <summary>
+    /// A query that returns the current <c>data_version</c> as a constant. SQLite counts for each connection, and a client gets another one
+    /// for each statement. The last entry is the same on all.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public static string SelectDataVersion(Connection connection) =>
+        $"SELECT {ReadValue(connection, "SELECT applied_index FROM _distdb_state")} AS {DataVersion}";
 
     private static string Read(Connection connection, string name) => ReadValue(connection, $"PRAGMA {name}");
 

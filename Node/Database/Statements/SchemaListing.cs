@@ -6,7 +6,7 @@ namespace DistDb.Node.Database.Statements;
 /// <summary>
 /// Hides the internal tables from clients that list tables (docs/adr/0022). In their statements, <c>sqlite_master</c>, <c>sqlite_schema</c>
 /// and <c>pragma_table_list</c> are replaced by equivalents without those tables. Also hides the path of the node's files in
-/// <c>pragma_database_list</c>.
+/// <c>pragma_database_list</c>, and the counter of the node's connection in <c>pragma_data_version</c>.
 /// </summary>
 internal static class SchemaListing
 {
@@ -15,8 +15,9 @@ internal static class SchemaListing
 
     private const string TableList = "pragma_table_list";
     private const string DatabaseList = "pragma_database_list";
+    private const string DataVersion = "pragma_data_version";
 
-    private static readonly string[] _names = ["sqlite_master", "sqlite_schema", TableList, DatabaseList];
+    private static readonly string[] _names = ["sqlite_master", "sqlite_schema", TableList, DatabaseList, DataVersion];
 
     /// <summary>Keywords that may follow a table in FROM, so they are not its alias.</summary>
     private static readonly HashSet<string> _keywords = new(
@@ -64,13 +65,13 @@ internal static class SchemaListing
     /// <summary>Returns the statement that SQLite executes instead of the client's.</summary>
     /// <param name="replacements">The replaced parts, in order. SQLite names a column without an alias by its text, in which the
     /// replacement must not be visible.</param>
-    public static string Hide(string sql, out IReadOnlyList<Replacement> replacements)
+    public static string Hide(string sql, Connection connection, out IReadOnlyList<Replacement> replacements)
     {
         replacements = [];
         if (
             !_names.Any(n => sql.Contains(n, StringComparison.OrdinalIgnoreCase))
             || IsStored(new(sql))
-            || Find(sql) is not { Count: > 0 } found
+            || Find(sql, connection) is not { Count: > 0 } found
         )
         {
             return sql;
@@ -101,7 +102,7 @@ internal static class SchemaListing
     }
 
     /// <summary>Finds the tables to replace in FROM clauses.</summary>
-    private static List<Replacement> Find(string sql)
+    private static List<Replacement> Find(string sql, Connection connection)
     {
         var tokens = new SqlTokens(sql);
         List<Replacement> found = [];
@@ -129,11 +130,9 @@ internal static class SchemaListing
                     // A table-valued function; its arguments select what it lists.
                     levels.Push(false);
                 }
-                else if (name is not null && !IsSymbol(tokens.Current, "."))
+                else if (name is not null && !IsSymbol(tokens.Current, ".") && EquivalentOf(name, connection) is { } equivalent)
                 {
-                    found.Add(
-                        new(start, sql[start..tokens.PreviousEnd], EquivalentOf(name) + (HasAlias(tokens.Current) ? "" : $" AS {name}"))
-                    );
+                    found.Add(new(start, sql[start..tokens.PreviousEnd], equivalent + (HasAlias(tokens.Current) ? "" : $" AS {name}")));
                 }
             }
             else if (
@@ -167,11 +166,13 @@ internal static class SchemaListing
 
     private static string? NameOf(SqlToken token) => _names.FirstOrDefault(n => n.Equals(token.Text, StringComparison.OrdinalIgnoreCase));
 
-    private static string EquivalentOf(string name) =>
+    /// <summary>What replaces a table; null if it stays, so that the authorizer refuses it.</summary>
+    private static string? EquivalentOf(string name, Connection connection) =>
         name switch
         {
             TableList => $"(SELECT * FROM {name} WHERE {IsListed})",
             DatabaseList => $"({Databases})",
+            DataVersion => connection.Authorizer.IsInWrite ? null : $"({PragmaRules.SelectDataVersion(connection)})",
             _ => SchemaTable.Name,
         };
 
@@ -186,5 +187,9 @@ internal static class SchemaListing
 
     /// <summary>A replaced table name.</summary>
     /// <param name="Start">Its position in the client's text.</param>
-    public sealed record Replacement(int Start, string Original, string Text);
+    public sealed record Replacement(int Start, string Original, string Text)
+    {
+        /// <summary>Whether the text contains a current value, so that the statement must be compiled again for each execution.</summary>
+        public bool Expires => Original.Contains(DataVersion, StringComparison.OrdinalIgnoreCase);
+    }
 }

@@ -127,7 +127,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         }
         else
         {
-            sql = SchemaListing.Hide(VectorSearch.KeepAsOuterLoop(sql), out replacements);
+            sql = SchemaListing.Hide(VectorSearch.KeepAsOuterLoop(sql), connection, out replacements);
         }
 
         var authorizer = connection.Authorizer;
@@ -168,7 +168,8 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         var summary = isVacuum ? StatementSummary.Vacuum : authorizer.Summarize(kind);
 
         // The rules for a PRAGMA depend on the current settings, and SQLite compiles it for each execution anyway.
-        var isKept = pragma is null && sql.Length <= CachedLengthMax && connection.Sqlite.MemoryOf(handle) <= CachedBytesMax;
+        var expires = pragma is not null || replacements.Any(replacement => replacement.Expires);
+        var isKept = !expires && sql.Length <= CachedLengthMax && connection.Sqlite.MemoryOf(handle) <= CachedBytesMax;
         statement = new(connection.Sqlite, handle, kind, summary, isKept)
         {
             Sql = original,

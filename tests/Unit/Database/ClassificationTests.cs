@@ -190,13 +190,13 @@ public sealed class ClassificationTests : IDisposable
     }
 
     [Fact]
-    public void Total_changes_is_rejected_in_queries() =>
+    public void Total_changes_is_unknown_without_a_connection() =>
         _database
             .Query("SELECT total_changes()")
             .Should()
             .BeOfType<ReadOutcome.Failed>()
             .Which.Failure.Code.Should()
-            .Be(FailureCode.Forbidden);
+            .Be(FailureCode.SqlError);
 
     [Fact]
     public void Defaults_triggers_and_views_are_checked_when_used()
