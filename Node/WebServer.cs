@@ -90,6 +90,8 @@ internal static class WebServer
 
     private static void UseMiddleware(WebApplication app)
     {
+        app.Use(HranaEndpoints.RemoveDoubleSlashAsync);
+        app.UseRouting();
         app.Use(AnswerHeaders.ProtectAsync);
         app.Use(FinalNewline.InvokeAsync);
 

@@ -19,6 +19,7 @@ namespace DistDb.Node.Api.Hrana;
 /// 21  changes: 8 bytes
 /// 29  creation of the database, or -1: 8 bytes
 /// 37  kept: 24 bytes
+/// 61  total changes: 8 bytes; missing in the batons of version 0.6
 /// </code>
 /// </summary>
 /// <param name="Index">The stream has seen no later entry of the log, and must not see an earlier state.</param>
@@ -26,11 +27,17 @@ namespace DistDb.Node.Api.Hrana;
 internal sealed record Baton(SessionState Transaction, SessionSettings Settings, LogIndex Index, SessionCounters Counters, StreamId? Kept)
 {
     private const int KeptOffset = 37;
-    private const int Bytes = KeptOffset + StreamId.Bytes;
+    private const int TotalChangesOffset = KeptOffset + StreamId.Bytes;
+    private const int Bytes = TotalChangesOffset + sizeof(long);
 
-    /// <summary>The state of a new stream. After a network error, clients send their ROLLBACK on one.</summary>
-    public static Baton Initial { get; } =
-        new(SessionState.MayRollBack, SessionSettings.None, LogIndex.Zero, SessionCounters.Initial, null);
+    /// <summary>The state of a new stream.</summary>
+    public static Baton Initial { get; } = new(SessionState.Autocommit, SessionSettings.None, LogIndex.Zero, SessionCounters.Initial, null);
+
+    /// <summary>The state of a new stream that may replace a failed one, so that it accepts the ROLLBACK of that stream.</summary>
+    public static Baton Reconnected { get; } = Initial with { Transaction = SessionState.MayRollBack };
+
+    /// <summary>The number of rows that the stream's statements have changed.</summary>
+    public long TotalChanges { get; init; }
 
     /// <summary>The creation of the database that the stream has used; null if it has found none yet.</summary>
     public long? AsOf { get; init; }
@@ -46,7 +53,9 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
     /// <exception cref="HranaException">The baton is not valid for this request.</exception>
     public static Baton Read(string text, StreamTokenSigner signer, DatabaseName database, string? shownToken)
     {
-        ReadOnlySpan<byte> bytes = signer.Verify(text, Bytes, ScopeOf(database, shownToken))
+        var scope = ScopeOf(database, shownToken);
+        ReadOnlySpan<byte> bytes = signer.Verify(text, Bytes, scope)
+            ?? signer.Verify(text, TotalChangesOffset, scope)
             ?? throw new HranaException(
                 "The baton belongs to another token or another database, or was not signed with this cluster's secret. "
                     + "Nothing was done; open a new connection."
@@ -63,6 +72,7 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
         )
         {
             AsOf = BinaryPrimitives.ReadInt64LittleEndian(bytes[29..]) is >= 0 and var asOf ? asOf : null,
+            TotalChanges = bytes.Length == Bytes ? BinaryPrimitives.ReadInt64LittleEndian(bytes[TotalChangesOffset..]) : 0,
             IsTentative = (bytes[4] & 2) != 0,
             StoresBoundary = (bytes[4] & 4) != 0,
         };
@@ -83,6 +93,7 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
         BinaryPrimitives.WriteInt64LittleEndian(bytes[21..], Counters.Changes ?? 0);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[29..], AsOf ?? -1);
         Kept.GetValueOrDefault().Write(bytes[KeptOffset..]);
+        BinaryPrimitives.WriteInt64LittleEndian(bytes[TotalChangesOffset..], TotalChanges);
         return signer.Sign(bytes, ScopeOf(database, shownToken));
     }
 

@@ -12,7 +12,7 @@ namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
 /// Hrana over HTTP, libSQL's protocol, in JSON: <c>POST /v2/pipeline</c>, <c>/v3/pipeline</c> and <c>/v3/cursor</c> for <c>main</c>, and
-/// under <c>/db/{database}</c> for any database. Reads are leased, except under <c>/db/{database}/{consistency}</c>.
+/// under <c>/db/{database}</c> for any database. Under <c>/db/{database}/{consistency}</c>, a client chooses how it reads and locks.
 /// </summary>
 internal static class HranaEndpoints
 {
@@ -31,6 +31,25 @@ internal static class HranaEndpoints
         // libSQL's clients accept no options in a URL's query.
         MapStreams(routes, "/db/{database}/{consistency}");
         routes.MapPost("/db/{version}/{operation}", ExplainMissingSlashAsync).IsOpenToAll();
+    }
+
+    /// <summary>
+    /// Middleware for clients such as libsql-stateless, which append <c>/v3/pipeline</c> to an address that ends with a slash. It must run
+    /// before routing. Other double slashes stay, so that no request can pass the rule of a proxy for another path.
+    /// </summary>
+    public static Task RemoveDoubleSlashAsync(HttpContext context, RequestDelegate next)
+    {
+        var path = context.Request.Path.Value ?? "";
+        var slash = path.IndexOf("//", StringComparison.Ordinal);
+        if (
+            slash >= 0
+            && path[(slash + 2)..] is "v2" or "v3" or "v2/pipeline" or "v3/pipeline" or "v3/cursor" or "v1/execute" or "v1/batch"
+        )
+        {
+            context.Request.Path = new(path.Remove(slash, 1));
+        }
+
+        return next(context);
     }
 
     private static void MapStreams(IEndpointRouteBuilder routes, string prefix)
@@ -97,7 +116,7 @@ internal static class HranaEndpoints
         {
             var baton = HranaJson.Member(body, "baton") is { } text
                 ? Baton.Read(HranaJson.Text(text, "baton"), seal, database, request.ShownToken)
-                : Baton.Initial;
+                : FirstBatonOf(body);
             HranaStream? kept = null;
             Failure? unknown = null;
             if (baton.Kept is { } id && id.Node == backend.Self)
@@ -143,6 +162,19 @@ internal static class HranaEndpoints
             await run(exchange);
         });
 
+    /// <summary>
+    /// The state of a new stream. A client that keeps a connection sends its ROLLBACK on a new stream if an error has ended the previous
+    /// one, and that must succeed. But if a client opens a stream for each call, its ROLLBACK must fail, because it has undone nothing.
+    /// libSQL's native clients close such a stream too, but they ask for its state first.
+    /// </summary>
+    private static Baton FirstBatonOf(JsonElement body)
+    {
+        var types = HranaJson.Member(body, "requests") is null ? [] : HranaJson.Items(body, "requests").Select(TypeOf).ToHashSet();
+        return types.Contains("close") && !types.Contains("get_autocommit") ? Baton.Initial : Baton.Reconnected;
+    }
+
+    private static string TypeOf(JsonElement item) => HranaJson.Text(HranaJson.Member(item, "type"), "type");
+
     /// <summary>Reads the body of a request within the node's limits, and continues as <see cref="HandleAsync"/>.</summary>
     public static async Task ReceiveAsync(HttpContext context, TimeSpan timeout, Gates gates, MemoryBudget budget, Handler handle)
     {
@@ -183,8 +215,9 @@ internal static class HranaEndpoints
     {
         var (context, body, _, request, _) = exchange;
         List<JsonElement> items = [.. HranaJson.Items(body, "requests")];
-        var types = items.ConvertAll(i => HranaJson.Text(HranaJson.Member(i, "type"), "type"));
-        var (lastStatement, closes) = (types.FindLastIndex(t => t is "execute" or "batch" or "sequence"), types.Contains("close"));
+        var types = items.ConvertAll(TypeOf);
+        var closes = types.Contains("close");
+        var lastStatement = types.TakeWhile(t => t != "close").ToList().FindLastIndex(t => t is "execute" or "batch" or "sequence");
         var results = new ItemResult[items.Count];
         for (var i = 0; i < items.Count; i++)
         {
@@ -263,6 +296,7 @@ internal static class HranaEndpoints
                     stream
                 );
                 var (result, failure) = await stream.ExecuteAsync(statement, request);
+                failure ??= stream.FindAbandonedTransaction(request);
                 var (wantRows, elapsedMs) = (statement.WantRows, Stopwatch.GetElapsedTime(started).TotalMilliseconds);
                 return new(failure, output => HranaJson.WriteResultAsync(output, result!, wantRows, elapsedMs));
             }
@@ -272,13 +306,14 @@ internal static class HranaEndpoints
                 var steps = HranaJson.ReadBatch(HranaJson.Member(item, "batch"), stream);
                 var outcomes = await stream.ExecuteAsync(steps, request);
                 var elapsedMs = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
-                return new(null, output => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
+                var abandoned = stream.FindAbandonedTransaction(request, outcomes);
+                return new(abandoned, output => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
             }
 
             case "sequence":
                 return new(
                     HranaJson.ReadSql(item, stream) is { } script
-                        ? await stream.ExecuteSequenceAsync(script, request)
+                        ? await stream.ExecuteSequenceAsync(script, request) ?? stream.FindAbandonedTransaction(request)
                         : stream.ReportMissingText(request)
                 );
             case "describe":

@@ -38,6 +38,9 @@ internal sealed record HranaRequest(
     /// <summary>How current reads must be.</summary>
     public ReadConsistency Consistency { get; init; } = ReadConsistency.Leased;
 
+    /// <summary>Whether a plain <c>BEGIN</c> takes the write lock only at its commit, instead of at its first write as in SQLite.</summary>
+    public bool IsConcurrent { get; init; }
+
     /// <summary>Whether the stream is closed after this request, which may be a batch or a sequence.</summary>
     public bool EndsStream { get; init; }
 
@@ -63,9 +66,13 @@ internal sealed record HranaRequest(
             };
 
     /// <summary>The context of an authorized request.</summary>
-    /// <exception cref="HranaException">Its idempotency key is invalid.</exception>
-    public static HranaRequest Of(HttpContext context, MemoryReservation memory) =>
-        new(ClientAccess.Of(context), ClientAccess.Of(context).Client, BearerToken.Of(context.Request), memory, context.RequestAborted)
+    /// <exception cref="HranaException">Its idempotency key or the options in its address are invalid.</exception>
+    public static HranaRequest Of(HttpContext context, MemoryReservation memory)
+    {
+        var (access, options) = (ClientAccess.Of(context), context.GetRouteValue("consistency") as string);
+        List<string> levels = [.. options?.Split(',') ?? []];
+        var isConcurrent = levels.Remove("concurrent");
+        return new(access, access.Client, BearerToken.Of(context.Request), memory, context.RequestAborted)
         {
             Key = context.Request.Headers[KeyHeader] switch
             {
@@ -75,14 +82,17 @@ internal sealed record HranaRequest(
                     $"A request can have one {KeyHeader} of 1 to {KeyLengthMax} characters, without a slash. Nothing was done."
                 ),
             },
-            Consistency = context.GetRouteValue("consistency") switch
+            IsConcurrent = isConcurrent,
+            Consistency = levels switch
             {
-                null or "leased" => ReadConsistency.Leased,
-                "strong" => new(IsStrong: true),
-                "local" => default,
-                var other => throw new HranaException(
-                    $"Unknown consistency \"{other}\" in the URL; use local, leased or strong. Nothing was done."
+                [] or ["leased"] => ReadConsistency.Leased,
+                ["strong"] => new(IsStrong: true),
+                ["local"] => default,
+                _ => throw new HranaException(
+                    $"Unknown consistency or option \"{options}\" in the URL; use local, leased or strong, or concurrent, or both as in "
+                        + "\"local,concurrent\". Nothing was done."
                 ),
             },
         };
+    }
 }

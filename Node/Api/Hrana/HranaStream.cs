@@ -57,9 +57,18 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             + "statements. Keep all of its items, including store_sql, because a write is recognized by its position."
     );
 
+    private static readonly HranaFailure _abandoned = new(
+        "bad_request",
+        "This request begins a transaction, but closes its connection without COMMIT or ROLLBACK, so later calls would run outside of the "
+            + "transaction. It was rolled back. Use the client's transaction() or batch(), or send the whole transaction in one request."
+    );
+
     private readonly Dictionary<int, string> _stored = [];
     private readonly SqlSession _session = new(baton.Settings, baton.Transaction) { CommitEndsLoss = true, KeepsContext = true };
     private Transaction? _transaction;
+
+    // Whether the last transaction has begun in the current request.
+    private bool _hasJustBegun;
 
     // Whether the last transaction has seen uncommitted rows. Only that transaction can confirm them, so another node cannot.
     private bool _isTentative = baton.IsTentative;
@@ -87,6 +96,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private LogIndex _seen = baton.Index;
     private long? _asOf = baton.AsOf;
     private SessionCounters _counters = baton.Counters;
+    private long _totalChanges = baton.TotalChanges;
 
     public Guid Id { get; } = Guid.NewGuid();
 
@@ -141,11 +151,23 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         return Unused.EndAsync(request);
     }
 
+    /// <summary>
+    /// The error if the stream ends now, and with it a transaction that has begun in the same request; otherwise null. libSQL's clients
+    /// open a new stream for each call, so after <c>execute("BEGIN")</c>, their users would believe that later calls can be rolled back.
+    /// </summary>
+    /// <param name="outcomes">Those of the last batch, or null. An error in them already explains the unfinished transaction.</param>
+    public HranaFailure? FindAbandonedTransaction(HranaRequest request, IReadOnlyList<HranaOutcome>? outcomes = null)
+    {
+        var isAbandoned = request.EndsStream && _hasJustBegun && !IsAutocommit;
+        return isAbandoned && outcomes?.Any(outcome => outcome.Failure is not null) != true ? _abandoned : null;
+    }
+
     /// <summary>Ends a request, and returns the next baton. The store keeps the stream if the baton is not sufficient.</summary>
     public Baton Suspend()
     {
         (_commitKey, _isLostAtCommit, _isLostInAllAttempts) = (null, false, _session.State == SessionState.LossReported);
         (MayLackTexts, _lacksText, _storesBoundary) = (false, false, _storesBoundary && _stored.Count > 0);
+        _hasJustBegun = false;
         var isKept = _transaction is not null || _stored.Count > 0;
         var next = new Baton(
             _session.State,
@@ -156,6 +178,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
         )
         {
             AsOf = AsOf,
+            TotalChanges = _totalChanges,
             IsTentative = _isTentative,
             StoresBoundary = _storesBoundary || (isKept && _session.HasBegunWithSavepoint),
         };
@@ -315,10 +338,12 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             throw RepeatableBatch.RefuseRepeatedSavepoint();
         }
 
-        var (result, failure) = await RunAsync(statement.Statement with { Counters = _counters }, shape, request);
+        var counters = _counters.For(shape, _totalChanges);
+        var (result, failure) = await RunAsync(statement.Statement with { Counters = counters }, shape, request);
         _counters = result?.Counters ?? failure?.Counters ?? _counters;
         if (failure is null)
         {
+            _totalChanges += result!.RowsAffected;
             return new HranaOutcome(result, null);
         }
 
@@ -590,16 +615,17 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return null;
         }
 
-        var preamble = Preamble;
+        var (preamble, counters) = (Preamble, _counters with { TotalChanges = null });
         var write = NewWrite(request) with
         {
-            Statements = [.. preamble, .. whole.Statements.Select((s, i) => s.Statement with { Counters = i == 0 ? _counters : null })],
+            Statements = [.. preamble, .. whole.Statements.Select((s, i) => s.Statement with { Counters = i == 0 ? counters : null })],
             IsTransaction = true,
         };
         switch (await WriteAsync(write, request))
         {
             case WriteResult.Done { Results: var results }:
                 _session.Ended();
+                _totalChanges += results.Sum(result => result.RowsAffected);
                 var nothing = new HranaOutcome(new(0, 0, null), null);
                 return
                 [
@@ -859,6 +885,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
                 Mode = begin.Mode,
                 IsStrong = request.Consistency.IsStrong,
                 MayUseLease = request.Consistency.MayUseLease,
+                LocksAtFirstWrite = begin.Mode == TransactionMode.Deferred && !request.IsConcurrent,
                 Client = request.Client,
                 Token = request.Access.Token,
                 AsOf = AsOf,
@@ -872,7 +899,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
             return (null, failure);
         }
 
-        (_transaction, _isTentative) = (transaction, false);
+        (_transaction, _isTentative, _hasJustBegun) = (transaction, false, true);
         _session.Began(begin);
         return Nothing;
     }

@@ -99,6 +99,7 @@ internal static class StatelessEndpoints
     {
         var statement = HranaJson.ReadStatement(HranaJson.Member(body, "stmt") ?? throw new HranaException("\"stmt\" is missing."), stream);
         var (result, failure) = await stream.ExecuteAsync(statement, request);
+        failure ??= stream.FindAbandonedTransaction(request);
         await stream.SettleAsync(request);
         return failure is null
             ? AsResult((output, elapsedMs) => HranaJson.WriteResultAsync(output, result!, statement.WantRows, elapsedMs))
@@ -109,8 +110,11 @@ internal static class StatelessEndpoints
     {
         var steps = HranaJson.ReadBatch(HranaJson.Member(body, "batch"), stream);
         var outcomes = await stream.ExecuteAsync(steps, request);
+        var abandoned = stream.FindAbandonedTransaction(request, outcomes);
         await stream.SettleAsync(request);
-        return AsResult((output, elapsedMs) => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs));
+        return abandoned is null
+            ? AsResult((output, elapsedMs) => HranaJson.WriteBatchAsync(output, steps, outcomes, elapsedMs))
+            : throw new HranaException(abandoned);
     }
 
     private static Writer AsResult(Writer write) =>

@@ -32,6 +32,62 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
         (await master.StrongQueryAsync($"SELECT count(*) FROM {table}")).Scalar.GetInt32().Should().Be(2);
     }
 
+    [Theory]
+    [InlineData("BEGIN")]
+    [InlineData("BEGIN IMMEDIATE")]
+    [InlineData("SAVEPOINT a")]
+    [InlineData("COMMIT")]
+    [InlineData("ROLLBACK")]
+    public async Task Transaction_control_that_ends_with_its_request_fails_on_every_route(string sql)
+    {
+        var (stmt, close) = (new { sql }, new { type = "close" });
+        var batch = new { steps = new[] { new { stmt } } };
+        object[] items = [new { type = "execute", stmt }, new { type = "batch", batch }, new { type = "sequence", sql }];
+        (string Path, object Body)[] requests =
+        [
+            .. items.Select(item => ("/v2/pipeline", new { requests = new[] { item, close } })),
+            .. items.Select(item => ("/v3/pipeline", new { requests = new[] { item, close, item } })),
+            ("/v1/execute", new { stmt }),
+            ("/v1/batch", new { batch }),
+            ("/", new { statements = new[] { sql } }),
+            ("/query", new { command = "exec", query = sql }),
+            ("/query", new { command = "run", query = sql }),
+            ("/query", new { command = "query", query = sql }),
+            ("/query", new { command = "exec", transaction = new[] { new { query = sql } } }),
+        ];
+
+        foreach (var (path, body) in requests)
+        {
+            var text = (await SendAsync(1, path, JsonSerializer.Serialize(body))).Text;
+            text.Should().MatchRegex("\"code\":\"(bad_request|forbidden|SQLITE_ERROR)\"", "{0} must fail", path);
+        }
+    }
+
+    [Theory]
+    [InlineData("", "BEGIN", true)]
+    [InlineData("", "BEGIN CONCURRENT", false)]
+    [InlineData("/db/main/concurrent", "BEGIN", false)]
+    [InlineData("/db/main/strong,concurrent/", "BEGIN", false)]
+    public async Task Begin_takes_the_write_lock_at_its_first_write_unless_it_is_concurrent(string address, string begin, bool locks)
+    {
+        (await api.Cluster.Master.ExecAsync("CREATE TABLE IF NOT EXISTS locking(id INTEGER PRIMARY KEY)")).IsOk.Should().BeTrue();
+        const string Insert = "INSERT INTO locking DEFAULT VALUES RETURNING id";
+        var begun = await SendAsync(1, $"{address}/v2/pipeline", Pipeline(null, begin, Insert));
+        var baton = JsonDocument.Parse(begun.Text).RootElement.GetProperty("baton").GetString();
+
+        var write = new
+        {
+            command = "exec",
+            query = Insert,
+            timeout_ms = locks ? 200 : 10_000,
+        };
+        var other = await SendAsync(0, "/query", JsonSerializer.Serialize(write));
+        var commit = await PipelineAsync(1, Pipeline(baton, "COMMIT"));
+
+        (other.Status == 200).Should().Be(!locks, other.Text);
+        Codes(commit.GetProperty("results")).Should().Equal([locks ? null : "SQLITE_BUSY"]);
+    }
+
     [Fact]
     public async Task A_release_that_cannot_commit_leaves_all_savepoints_open()
     {

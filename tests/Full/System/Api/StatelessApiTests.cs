@@ -73,7 +73,7 @@ public sealed class StatelessApiTests(ApiCluster api) : IClassFixture<ApiCluster
             "/v1/batch",
             """{"batch":{"steps":[{"stmt":{"sql":"BEGIN IMMEDIATE"}},{"stmt":{"sql":"INSERT INTO t (id, a) VALUES (900, 900)"}}]}}"""
         );
-        batch.Json.GetProperty("result").GetProperty("step_results")[1].GetProperty("affected_row_count").GetInt32().Should().Be(1);
+        batch.Json.GetProperty("error").GetString().Should().Contain("without COMMIT or ROLLBACK");
 
         var again = await Node.PostAsync("/db/main/v1/execute", """{"stmt":{"sql":"INSERT INTO t (id, a) VALUES (900, 900)"}}""");
         again.Json.GetProperty("result").GetProperty("last_insert_rowid").GetString().Should().Be("900", "the batch was rolled back");
