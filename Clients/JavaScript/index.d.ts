@@ -35,3 +35,15 @@ export class FailoverError extends Error {
  * @throws {TypeError} There is no server, an address is invalid, or `allowDowngrade` is needed.
  */
 export function createFetch(options: FailoverOptions): (input: Request | string | URL, init?: RequestInit) => Promise<Response>;
+
+/**
+ * Returns an adapter for Prisma that fails over like `createFetch`, and reports errors as with a file, such as P2002 for a duplicate key.
+ * @param PrismaLibSql The class from `@prisma/adapter-libsql`.
+ * @param adapterOptions The second argument of its constructor.
+ * @throws {TypeError} As for `createFetch`.
+ */
+export function createPrismaAdapter<Adapter, AdapterOptions>(
+  PrismaLibSql: new (config: { url: string }, options?: AdapterOptions) => Adapter,
+  options: Omit<FailoverOptions, 'extendedCodes'> & { url: string; authToken?: string },
+  adapterOptions?: AdapterOptions,
+): Adapter;

@@ -13,6 +13,18 @@ const pauseMs = 200;
 /** How long a request that has failed in another cluster asks `servers` for its database. They may be gone. */
 const searchTimeoutMs = 2_000;
 
+/** SQLite's numbers for the codes of the errors that Prisma distinguishes. */
+const rawCodes = {
+  SQLITE_BUSY: 5,
+  SQLITE_BUSY_SNAPSHOT: 517,
+  SQLITE_CONSTRAINT_CHECK: 275,
+  SQLITE_CONSTRAINT_FOREIGNKEY: 787,
+  SQLITE_CONSTRAINT_NOTNULL: 1299,
+  SQLITE_CONSTRAINT_PRIMARYKEY: 1555,
+  SQLITE_CONSTRAINT_TRIGGER: 1811,
+  SQLITE_CONSTRAINT_UNIQUE: 2067,
+};
+
 export class FailoverError extends Error {
   name = 'FailoverError';
 
@@ -163,6 +175,36 @@ export function createFetch({
       }
     }
   };
+}
+
+export function createPrismaAdapter(PrismaLibSql, { url, authToken, ...options }, adapterOptions) {
+  class Adapter extends PrismaLibSql {
+    createClient(config) {
+      const client = addRawCodes(super.createClient(config), ['execute', 'executeMultiple']);
+      const begin = client.transaction.bind(client);
+      client.transaction = async mode => addRawCodes(await begin(mode), ['execute']);
+      return client;
+    }
+  }
+
+  return new Adapter({ url, authToken, fetch: createFetch({ ...options, extendedCodes: true }) }, adapterOptions);
+}
+
+/**
+ * Prisma recognizes an error by its `rawCode`, which libSQL's client sets only for a file. A `fetch` cannot add it, because the client
+ * copies only the message and the code from a response. So this replaces some methods of a client or transaction.
+ */
+function addRawCodes(target, methods) {
+  for (const name of methods) {
+    const method = target[name].bind(target);
+    target[name] = (...args) =>
+      method(...args).catch(error => {
+        error.rawCode ??= rawCodes[error.code];
+        throw error;
+      });
+  }
+
+  return target;
 }
 
 function readOrigins(option, servers) {
