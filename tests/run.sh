@@ -9,7 +9,7 @@
 #   simulate, simulate raft, soak, endurance, overload, fuzz, fuzz tenants
 #                              random search; each has --help
 #   mutations, coverage        whether the simulator finds deliberate bugs, and which lines it reaches
-#   libsql, vectors, openapi, console, todo, efcore, applications, aspire, s3, nuget, install, upgrade,
+#   libsql, orms, vectors, openapi, console, todo, efcore, applications, aspire, s3, nuget, install, upgrade,
 #   platforms, packages, systemd, docker, kubernetes
 #                              other programs, libraries and systems
 #   long [SUITE...]            all of these at their full length, which takes hours, or only the named ones
@@ -20,7 +20,7 @@ cd "$(dirname "$0")/.."
 declare -A folders=(
   [efcore]=EfCoreSpecification [aspire]=Aspire [nuget]=NuGet [libsql]=libsql [openapi]=openapi [s3]=s3 [console]=console
   [todo]=console/todo [packages]=packages [upgrade]=upgrade [applications]=applications [vectors]=vectors [install]=install
-  [platforms]=platforms [systemd]=systemd [docker]=containers/docker [kubernetes]=containers/kubernetes
+  [orms]=orms [platforms]=platforms [systemd]=systemd [docker]=containers/docker [kubernetes]=containers/kubernetes
 )
 mapfile -t long_suites < <(printf '%s\n' large simulate mutations coverage soak endurance overload fuzz "${!folders[@]}" | sort)
 

@@ -22,7 +22,7 @@ jobs:
           - coverage
           - soak overload fuzz
           - endurance
-          - libsql openapi console todo aspire s3 nuget upgrade
+          - libsql orms openapi console todo aspire s3 nuget upgrade
           - efcore
           - applications
           - platforms packages

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Tests libSQL's clients, the migrations of tools that use them, and a SQLite extension, with a cluster of three nodes.
 # Requires npm with Node.js 20.19 or newer.
+# Usage: tests/run.sh libsql [concurrency [TEXT]]
+#   concurrency   only compare the concurrent programs with a file, or those whose names contain the text
 set -euo pipefail
 . "$(dirname "$0")/../../Support/need.sh"
 . "$(dirname "$0")/../../Support/free-port.sh"
@@ -19,8 +21,14 @@ program=$(../../../packaging/native.sh --find || echo "$PWD/../../../artifacts/c
 PATH=$(dirname "$program"):$PATH
 data=$(mktemp -d)
 trap 'rm -rf "$data"' EXIT
+if [[ ${1:-} == concurrency ]]; then
+  ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- node concurrency.mjs "$data" "${2:-}"
+  exit
+fi
+
 ../../../run-cluster.sh 2 --base-port "$(free_port)" --data "$data" -- \
-  sh -c "node clients.mjs && node failover.mjs && node sqlite-vec.mjs '$data' && node migrations.mjs '$data'"
+  sh -c "node clients.mjs && node transactions.mjs && node concurrency.mjs '$data' && node failover.mjs &&
+    node sqlite-vec.mjs '$data' && node migrations.mjs '$data'"
 node restarts.mjs "$data"
 node continuity.mjs "$data" "$(free_port)"
 node routes.mjs
