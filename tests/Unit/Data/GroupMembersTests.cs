@@ -85,10 +85,13 @@ public sealed class GroupMembersTests : ICallTransport, IDisposable
         command.ExecuteNonQuery();
     }
 
-    /// <param name="clusterId">One digit; 0 if the cluster's id is not known.</param>
+    /// <summary>Opens a connection to a cluster whose id ends with a digit. With 0, that id is not known.</summary>
     private DistDbConnection Open(string server, string settings, int clusterId)
     {
-        var cluster = new Cluster([new(server)], new(HttpClients.Of(ca: null), token: null, given: [], $"{Guid.Empty.ToString()[..^1]}{clusterId}"))
+        var cluster = new Cluster(
+            [new(server)],
+            new(HttpClients.Of(ca: null), token: null, given: [], $"{Guid.Empty.ToString()[..^1]}{clusterId}")
+        )
         {
             Transport = this,
             ServerVersion = "",
