@@ -11,9 +11,17 @@ namespace DistDb.Data.Calls;
 internal sealed class BlockingStream : Stream
 {
     private readonly Socket _socket;
+    private readonly PingResponder _pings;
+
+    // A WebSocket writes each frame with one call, and a pong must not come in between.
+    private readonly object _writing = new();
     private Stream _stream;
 
-    private BlockingStream(Socket socket) => (_socket, _stream) = (socket, new NetworkStream(socket, ownsSocket: true));
+    private BlockingStream(Socket socket)
+    {
+        (_socket, _stream) = (socket, new NetworkStream(socket, ownsSocket: true));
+        _pings = new(pong => OwnThreads.Post(() => SendPong(pong)));
+    }
 
     public override bool CanRead => true;
 
@@ -78,13 +86,23 @@ internal sealed class BlockingStream : Stream
 
     public override int Read(byte[] buffer, int offset, int count) => _stream.Read(buffer, offset, count);
 
-    /// <summary>A WebSocket waits for data with an empty read, which would only cost another system call here.</summary>
-    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-        new(buffer.IsEmpty ? 0 : Read(buffer.Span));
+    /// <summary>Only a WebSocket calls this. It waits for data with an empty read, which would only cost a system call here.</summary>
+    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        var count = buffer.IsEmpty ? 0 : Read(buffer.Span);
+        _pings.Receive(buffer.Span[..count]);
+        return new(count);
+    }
 
-    public override void Write(ReadOnlySpan<byte> buffer) => _stream.Write(buffer);
+    public override void Write(ReadOnlySpan<byte> buffer)
+    {
+        lock (_writing)
+        {
+            _stream.Write(buffer);
+        }
+    }
 
-    public override void Write(byte[] buffer, int offset, int count) => _stream.Write(buffer, offset, count);
+    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
@@ -105,5 +123,18 @@ internal sealed class BlockingStream : Stream
         // This shuts the socket down first, which ends the calls of other threads.
         _stream.Dispose();
         base.Dispose(disposing);
+    }
+
+    private void SendPong(byte[] frame)
+    {
+        try
+        {
+            Write(frame);
+        }
+        catch (Exception e) when (e is IOException or ObjectDisposedException or InvalidOperationException or NotSupportedException)
+        {
+            // The connection has ended, and its reader reports that.
+            Dispose();
+        }
     }
 }
