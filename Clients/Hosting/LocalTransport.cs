@@ -62,7 +62,8 @@ internal sealed class LocalTransport(DistDbNode owner, Uri address, ICallTranspo
         {
             using (running)
             {
-                await calls.ServeAsync(call, running, this).ConfigureAwait(false);
+                // This must stay on the node's threads. In a blocked pool, finished calls would keep their slots, until none is left.
+                await calls.ServeAsync(call, running, this).ConfigureAwait(true);
             }
 
             _ = _untilStop.Unregister();

@@ -22,6 +22,9 @@ internal static class BlockedApplication
     /// <summary>The nodes' <c>--transaction-idle</c>.</summary>
     public const int IdleSeconds = 3;
 
+    /// <summary>The embedded nodes' <c>--max-requests</c>.</summary>
+    private const int RequestsMax = 100;
+
     /// <returns>The exit code.</returns>
     public static int Run(string[] arguments)
     {
@@ -39,6 +42,7 @@ internal static class BlockedApplication
         Step("use EF Core", () => UseEntityFramework(source));
         Step("time out, and keep a transaction alive", () => HoldLock(source));
         Step("compete for readers and the write lock", () => Compete(source));
+        Step("wait more often than a node admits requests", () => WriteOften(source));
         if (isRemote)
         {
             Step("download a backup", () => ReplicatedFile.Run("app.db", "VACUUM INTO 'copy.db'"));
@@ -89,6 +93,7 @@ internal static class BlockedApplication
                         NodeId = id,
                         Nodes = [.. Enumerable.Range(basePort, count).Select(port => $"http://127.0.0.1:{port}")],
                         TransactionIdle = TimeSpan.FromSeconds(IdleSeconds),
+                        Settings = { ["--max-requests"] = $"{RequestsMax}" },
                     }
                 ),
                 NullLoggerFactory.Instance,
@@ -185,6 +190,15 @@ internal static class BlockedApplication
                 connection.Execute("UPDATE counter SET n = n + 1", transaction: transaction);
                 transaction.Commit();
             }
+        }
+    }
+
+    private static void WriteOften(DistDbDataSource source)
+    {
+        using var connection = source.OpenConnection();
+        for (var i = 0; i <= RequestsMax; i++)
+        {
+            connection.Execute("UPDATE counter SET n = n + 1");
         }
     }
 
