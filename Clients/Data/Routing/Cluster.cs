@@ -423,7 +423,7 @@ internal sealed class Cluster
 
         // A call that finds out the result of an earlier write is never refused, because that result would stay unknown.
         var mayBeRefused = needsMajority && !request.MayBeDone && call.Statements != _nothing;
-        if (mayBeRefused && Outage.TryBeginProbe())
+        if (mayBeRefused && await Outage.TryBeginProbeAsync(cancellation).ConfigureAwait(false))
         {
             await ProbeAsync(call.Database, request.Timeout, cancellation).ConfigureAwait(false);
             (request, start) = (request with { Timeout = Left() }, Time.GetTimestamp());

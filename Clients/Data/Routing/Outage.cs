@@ -1,4 +1,5 @@
 using DistDb.Data.Core;
+using DistDb.Data.Threading;
 
 namespace DistDb.Data;
 
@@ -15,6 +16,9 @@ internal sealed class Outage(TimeProvider time)
     /// <summary>If no call has tried for this long, the cluster may have recovered unnoticed, and the outage is forgotten.</summary>
     private static readonly TimeSpan _memory = TimeSpan.FromSeconds(5);
 
+    /// <summary>A healthy cluster answers a probe within this time. Other calls wait that long, because the outage may be over.</summary>
+    private static readonly TimeSpan _probeTimeMax = TimeSpan.FromMilliseconds(500);
+
     private long _succeededAt;
 
     // Guards the next fields. The times are timestamps.
@@ -22,7 +26,8 @@ internal sealed class Outage(TimeProvider time)
     private volatile NodeFailure? _failure;
     private long _beganAt;
     private long _failedAt;
-    private bool _isProbing;
+    private TaskCompletionSource? _probe;
+    private long _probeBeganAt;
 
     /// <summary>Whether a call has failed because it reached no majority.</summary>
     public static bool IsShownBy(DistDbException error) => error.Failure?.Code is ErrorCodes.NoQuorum or DistDbException.Unreachable;
@@ -59,13 +64,46 @@ internal sealed class Outage(TimeProvider time)
     /// <summary>Decides what a call that needs a majority does.</summary>
     /// <returns>True if the caller must find out whether an outage is over, and then call <see cref="EndProbe"/>.</returns>
     /// <exception cref="DistDbException">Another call is finding that out.</exception>
-    public bool TryBeginProbe()
+    public async ValueTask<bool> TryBeginProbeAsync(CancellationToken cancellation)
     {
         if (_failure is null)
         {
             return false;
         }
 
+        if (FindYoungProbe() is var (probe, left))
+        {
+            using var limit = new TimeLimit(left, cancellation, time);
+            await Blocking.Wait(probe, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellation.ThrowIfCancellationRequested();
+        }
+
+        return TryBeginProbe();
+    }
+
+    /// <summary>Lets the next call find out whether the outage is over.</summary>
+    public void EndProbe()
+    {
+        TaskCompletionSource? probe;
+        lock (_lock)
+        {
+            (probe, _probe) = (_probe, null);
+        }
+
+        probe!.SetResult();
+    }
+
+    private (Task Probe, TimeSpan Left)? FindYoungProbe()
+    {
+        lock (_lock)
+        {
+            var left = _probeTimeMax - time.GetElapsedTime(_probeBeganAt);
+            return _probe is not null && left > TimeSpan.Zero ? (_probe.Task, left) : null;
+        }
+    }
+
+    private bool TryBeginProbe()
+    {
         lock (_lock)
         {
             if (_failure is not { } failure || time.GetElapsedTime(_beganAt, _failedAt) < _durationMin)
@@ -73,9 +111,11 @@ internal sealed class Outage(TimeProvider time)
                 return false;
             }
 
-            if (!_isProbing)
+            if (_probe is null)
             {
-                return _isProbing = time.GetElapsedTime(_failedAt) <= _memory;
+                var isRecent = time.GetElapsedTime(_failedAt) <= _memory;
+                (_probe, _probeBeganAt) = (isRecent ? new(TaskCreationOptions.RunContinuationsAsynchronously) : null, time.GetTimestamp());
+                return isRecent;
             }
 
             throw new DistDbException(
@@ -91,15 +131,6 @@ internal sealed class Outage(TimeProvider time)
                 HttpStatus = failure.Status,
                 IsRefusedInOutage = true,
             };
-        }
-    }
-
-    /// <summary>Lets the next call find out whether the outage is over.</summary>
-    public void EndProbe()
-    {
-        lock (_lock)
-        {
-            _isProbing = false;
         }
     }
 }

@@ -23,7 +23,9 @@ public sealed class OutageTests : ICallTransport
     {
         await TimeOutAsync(seconds: 30);
 
-        var (trying, refused) = (SendAsync(_read), SendAsync(_write));
+        var trying = SendAsync(_read);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        var refused = SendAsync(_write);
 
         refused.IsFaulted.Should().BeTrue();
         var failure = await Assert.ThrowsAsync<DistDbException>(() => refused);
@@ -31,6 +33,14 @@ public sealed class OutageTests : ICallTransport
         _majority.SetResult(new([], Index: 1));
         await trying;
         await Task.WhenAll(SendAsync(_write), SendAsync(_read));
+    }
+
+    [Fact]
+    public async Task Calls_right_after_an_outage_do_not_fail_while_the_first_one_is_on_its_way()
+    {
+        await TimeOutAsync(seconds: 30);
+
+        await AllWaitAsync(SendAsync(_read), SendAsync(_read), SendAsync(_write));
     }
 
     [Fact]
@@ -65,6 +75,7 @@ public sealed class OutageTests : ICallTransport
         }
 
         _ = SendAsync(_read);
+        _time.Advance(TimeSpan.FromSeconds(1));
 
         SendAsync(_write).IsFaulted.Should().BeTrue();
     }
