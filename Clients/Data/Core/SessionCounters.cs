@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace DistDb.Data.Core;
 
 /// <summary>
@@ -15,6 +17,7 @@ internal sealed record SessionCounters(long? LastInsertRowid, long? Changes)
     public static SessionCounters Unknown { get; } = new(null, null);
 
     /// <summary>The value of <c>total_changes()</c>; null unless a query calls it (<see cref="For"/>).</summary>
+    [JsonIgnore]
     public long? TotalChanges { get; init; }
 
     /// <summary>

@@ -41,8 +41,8 @@ internal record StatementShape
     /// <summary>Whether it inserts, updates or deletes rows.</summary>
     public bool ChangesRows => IsChangeOfRows(Verb);
 
-    /// <summary>Whether it is a query that may call <c>total_changes()</c>.</summary>
-    public bool ReadsTotalChanges => Sql.Contains("total_changes", StringComparison.OrdinalIgnoreCase) && IsRead;
+    /// <summary>Whether it is a query that calls <c>total_changes()</c>.</summary>
+    public bool ReadsTotalChanges => Sql.Contains("total_changes", StringComparison.OrdinalIgnoreCase) && IsRead && Calls("total_changes");
 
     /// <summary>Whether the <see cref="SqlSession"/> executes it, not a node.</summary>
     public bool IsOfSession => Control is not null || Pragma is { IsOfSession: true };
@@ -142,5 +142,20 @@ internal record StatementShape
         }
 
         return !tokens.AtEnd;
+    }
+
+    /// <summary>Whether it calls a function. A column of the same name must not split a batch, which would then not be atomic.</summary>
+    private bool Calls(string function)
+    {
+        var tokens = new SqlTokens(Sql);
+        while (!tokens.AtEnd)
+        {
+            if (function.Equals(tokens.Take().Text, StringComparison.OrdinalIgnoreCase) && tokens.TakeSymbol('('))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 }
