@@ -49,6 +49,7 @@ internal sealed class GroupMembers
     /// <param name="reader">The cluster that is about to be read.</param>
     /// <param name="database">The database.</param>
     /// <param name="cancellation">Cancels the wait, and so the read.</param>
+    /// <exception cref="NodeFailure">A member's node is overloaded, so the read must be tried again.</exception>
     public async Task WaitAsync(Cluster reader, string database, CancellationToken cancellation)
     {
         foreach (var member in Volatile.Read(ref _members))
@@ -63,7 +64,7 @@ internal sealed class GroupMembers
                 var flush = new Call(CallKind.Continue, []) { Transaction = member.Transaction, Options = CallOptions.Strong };
                 await member.Cluster.TryAsync(member.Server, flush, cancellation).ConfigureAwait(false);
             }
-            catch (NodeFailure e)
+            catch (NodeFailure e) when (e.Code != ErrorCodes.Overloaded)
             {
                 // The transaction has probably ended with its node, and must not take the reads of all other threads with it. In case it
                 // is still open, it fails instead of the read, because it could write what the application has computed from old rows.
