@@ -80,9 +80,11 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         }
 
         // An error discards the results before it. So a statement that may need the master begins a request, and a savepoint has its own.
+        // A schema statement shares the request of an earlier one only at the master, because the earlier one may need no master.
+        var mayShareSchemaChanges = _place is null || (_options.Schema && first.MayChangeSchema);
         var following = statements
             .Take(first is { Control: null, ReadsTotalChanges: false } ? 1..RequestStatementsMax : 0..0)
-            .TakeWhile(next => session.Sql.MayFollow(next) && (_place is null || first.MayChangeSchema || !next.MayChangeSchema));
+            .TakeWhile(next => session.Sql.MayFollow(next) && (mayShareSchemaChanges || !next.MayChangeSchema));
         return await SendAsync([first, .. following], timeout, cancellation).ConfigureAwait(false);
     }
 

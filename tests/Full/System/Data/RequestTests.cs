@@ -86,7 +86,8 @@ public sealed class RequestTests(SharedNode shared) : IClassFixture<SharedNode>,
                 () => transaction = _connection.BeginTransaction(mode),
                 () => transaction.Dispose(),
             ];
-            calls.Select(Count).Should().Equal(0, 1, 1, 1, 1, 1, 0, 0);
+            var locking = mode == DistDbTransactionMode.Immediate ? 1 : 0;
+            calls.Select(Count).Should().Equal(locking, 1, 1, 1, 1, 1, locking, locking);
         }
 
         await using var shop = new Shop(new DbContextOptionsBuilder<Shop>().UseDistDb(_connection).Options);
