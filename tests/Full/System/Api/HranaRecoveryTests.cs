@@ -19,7 +19,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         var (idle, moved, waiting) = (new HranaClient(owner), new HranaClient(owner), new HranaClient(owner));
         await ExecuteAsync(idle, "PRAGMA foreign_keys = OFF", "PRAGMA legacy_alter_table = ON", "INSERT INTO t (rowid) VALUES (7), (8)");
         await ExecuteAsync(moved, "BEGIN", "INSERT INTO t VALUES ('lost')");
-        await ExecuteAsync(waiting, "BEGIN", "INSERT INTO t VALUES ('lost')");
+        await ExecuteAsync(waiting, "BEGIN CONCURRENT", "INSERT INTO t VALUES ('lost')");
 
         owner.Kill();
         (idle.Node, moved.Node) = (leader, leader);
