@@ -71,13 +71,22 @@ internal sealed class Outage(TimeProvider time)
             return false;
         }
 
-        if (FindYoungProbe() is var (probe, left))
+        Task probe;
+        TimeSpan left;
+        lock (_lock)
         {
-            using var limit = new TimeLimit(left, cancellation, time);
-            await Blocking.Wait(probe, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            cancellation.ThrowIfCancellationRequested();
+            left = _probeTimeMax - time.GetElapsedTime(_probeBeganAt);
+            if (_probe is null || left <= TimeSpan.Zero)
+            {
+                return TryBeginProbe();
+            }
+
+            probe = _probe.Task;
         }
 
+        using var limit = new TimeLimit(left, cancellation, time);
+        await Blocking.Wait(probe, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellation.ThrowIfCancellationRequested();
         return TryBeginProbe();
     }
 
@@ -91,15 +100,6 @@ internal sealed class Outage(TimeProvider time)
         }
 
         probe!.SetResult();
-    }
-
-    private (Task Probe, TimeSpan Left)? FindYoungProbe()
-    {
-        lock (_lock)
-        {
-            var left = _probeTimeMax - time.GetElapsedTime(_probeBeganAt);
-            return _probe is not null && left > TimeSpan.Zero ? (_probe.Task, left) : null;
-        }
     }
 
     private bool TryBeginProbe()
