@@ -97,6 +97,38 @@ public sealed class LockVisibilityTests
         Done(await member.CommitAsync(_limit, default)).Index.Should().BeGreaterThan(Done(await commit).Index);
     }
 
+    [ScenarioTheory]
+    [InlineData("SAVEPOINT s")]
+    [InlineData("DELETE FROM w WHERE 0")]
+    public async Task Read_of_a_transaction_that_already_runs_on_the_leader_sees_the_group(string first)
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(_ => WithGroups(0.4));
+        using var reader = await BeginAsync(cluster[1], Leased(TransactionMode.Concurrent), first);
+        var (_, member) = await FormAsync(cluster[1], Insert("first"));
+
+        (await ReadAsync(reader, Count)).Should().Be(1);
+
+        member.Dispose();
+    }
+
+    [Scenario]
+    public async Task Heir_that_is_resumed_ahead_of_its_group_makes_way_for_it()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        var held = cluster.Network.Hold(letter =>
+            letter.Message is ForwardedWrite or TransactionRequest { Resumption.Point.FollowsGroup: false }
+        );
+        var (commit, heir) = await FormAsync(cluster[1], Insert("first"));
+        await cluster.ElectAsync(2);
+        await Task.Delay(TimeSpan.FromSeconds(0.6), cluster.Time);
+        held.Release();
+
+        var step = heir.RunAsync(ScenarioCluster.Sql(Count), _limit, default);
+
+        Done(await commit.WaitAsync(TimeSpan.FromSeconds(2), cluster.Time));
+        (await step).Failure.Should().Be(TransactionJournal.PredecessorLost);
+    }
+
     [Scenario]
     public async Task Deferred_transaction_sees_what_precedes_its_first_read_and_its_begin_ends_no_group()
     {

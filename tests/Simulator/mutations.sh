@@ -139,12 +139,12 @@ mutate old-leader-not-awaited $transactions/ResumptionWait.cs ' && !leadership.L
 mutate successor-of-overruled Database/Writes/OverruledEntry.cs 'if (MayFollowLostMember(i))' 'if (i < 0)'
 
 # Broken rules for what a lock holder sees on other connections.
-mutate read-ignores-group $transactions/CommitGroup.cs 'owner.Add(first.Start.Database, this);' ''
+mutate read-ignores-group $transactions/CommitGroup.cs 'owner.Add(this);' ''
 mutate lock-given-on-entry $transactions/LeaderTransactions.cs 'AnswerExecuted(transaction, outcome, entry);' \
   'AnswerExecuted(transaction, outcome, request.Statement is null ? null : entry);' \
   '|| waiting.Request!.Statement is null' '|| waiting.Request!.RequestsLock || waiting.Request.Resumption is not null'
 mutate overtaken-holder-commits $transactions/TransactionExecutor.cs '&& HasLostLock(start, point)' '&& false'
-mutate overtaken-heir-commits $transactions/Transaction.cs 'reply.Point!.Position <= (entry ?? granted)' 'true'
+mutate overtaken-heir-commits $transactions/Transaction.cs 'isSettled && last <= (entry ?? granted)' 'true'
 
 # Broken rules where two features meet.
 mutate stale-rowid Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' '_ownsRowid &= _rowid is not null'

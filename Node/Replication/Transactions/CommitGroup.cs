@@ -56,6 +56,8 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
     /// <summary>Whether no further statement may run on top of the group's rows.</summary>
     public bool IsClosed => _closed.Task.IsCompleted;
 
+    public string Database => first.Start.Database;
+
     private Guid FirstId => first.Content.Context.Transaction;
 
     /// <summary>Passes the lock on at the commit of the first transaction.</summary>
@@ -157,7 +159,7 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
         finally
         {
             _submitted.TrySetResult(null);
-            owner.Remove(first.Start.Database, this);
+            owner.Remove(this);
         }
     }
 
@@ -186,7 +188,7 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
             _count >= CountMax
             || _bytes > BytesMax
             || first.Age >= owner.PassingTime
-            || owner.TakeWaiting(first.Start.Database, term) is not var (request, answer)
+            || owner.TakeWaiting(Database, term) is not var (request, answer)
         )
         {
             return false;
@@ -197,7 +199,7 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
         (_holder, _count) = (request.Transaction, _count + 1);
 
         // This must come before the answer, because the client may read on another connection as soon as it has the lock.
-        owner.Add(first.Start.Database, this);
+        owner.Add(this);
         answer.SetResult(
             new(term, request.Transaction, request.Number, IsOver: false, null, null)
             {
@@ -220,7 +222,7 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
             return done.Index;
         }
 
-        owner.Pause(first.Start.Database);
+        owner.Pause(Database);
         return null;
     }
 }

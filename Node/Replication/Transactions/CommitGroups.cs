@@ -1,4 +1,4 @@
-using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
@@ -35,9 +35,8 @@ internal sealed class CommitGroups(
     private readonly ExpiringNames _paused = new(runtime.Time);
     private readonly ExpiringNames _contended = new(runtime.Time);
 
-    // The latest group of each database, until its commits have a result. An earlier group needs no place here: the leader has granted the
-    // lock again since then, so that group is either committed or can no longer be.
-    private readonly ConcurrentDictionary<string, CommitGroup> _unsettled = [];
+    // The groups whose commits have no result yet. A database can have several, if this node has not noticed that it has lost a lock.
+    private ImmutableList<CommitGroup> _unsettled = [];
 
     /// <inheritdoc cref="NodeRuntime"/>
     public NodeRuntime Runtime => runtime;
@@ -106,14 +105,17 @@ internal sealed class CommitGroups(
     }
 
     /// <summary>A group passes its lock on. From now on, reads wait for its commits.</summary>
-    public void Add(string database, CommitGroup group) => _unsettled[database] = group;
+    public void Add(CommitGroup group) => ImmutableInterlocked.Update(ref _unsettled, all => all.Contains(group) ? all : all.Add(group));
 
     /// <summary>The commits of a group have a result.</summary>
-    public void Remove(string database, CommitGroup group) => _unsettled.TryRemove(new(database, group));
+    public void Remove(CommitGroup group) => ImmutableInterlocked.Update(ref _unsettled, all => all.Remove(group));
 
-    /// <summary>Makes a database's group send its commits at once.</summary>
-    /// <returns>Completes when they have a result; null if there is no group.</returns>
-    public Task? Flush(string database) => _unsettled.TryGetValue(database, out var group) ? group.FlushAsync() : null;
+    /// <summary>Makes a database's groups send their commits at once.</summary>
+    /// <returns>Completes when those have a result; null if there is no group.</returns>
+    public Task? Flush(string database) =>
+        Volatile.Read(ref _unsettled) is { IsEmpty: false } all && all.FindAll(group => group.Database == database) is [_, ..] groups
+            ? Task.WhenAll(groups.Select(group => group.FlushAsync()))
+            : null;
 
     /// <summary>A commit has failed on which other members depended.</summary>
     public void Pause(string database) => _paused.Add(database, _pause);

@@ -97,6 +97,9 @@ internal sealed class Transaction(
     /// <summary>The memory for a savepoint in addition to its name.</summary>
     private const int SavepointBytes = 32;
 
+    /// <summary>The refusal of a group reaches its node within this time after the leader has resumed the group's heir.</summary>
+    private static readonly TimeSpan _refusalDelayMax = TimeSpan.FromMilliseconds(500);
+
     // Guards changes of the stage and the place, and the memory with what it counts.
     private readonly Lock _lock = new();
     private volatile TransactionStage _stage = new Open();
@@ -448,7 +451,7 @@ internal sealed class Transaction(
             return ApplySavepoint(control) is { } unknown ? new(null, SqliteErrors.Rejected(unknown)) : new(new(0, 0, null), null);
         }
 
-        if (await WaitBeforeFirstReadAsync(statement, deadline, cancellationToken) is { } behind)
+        if (await WaitForCommitsAsync(statement, deadline, cancellationToken) is { } behind)
         {
             return Over(behind);
         }
@@ -470,10 +473,14 @@ internal sealed class Transaction(
     /// (docs/adr/0058). The leader has all of them, except those that wait in a group of this node.
     /// </summary>
     /// <returns>Null, or why it cannot see them.</returns>
-    private ValueTask<Failure?> WaitBeforeFirstReadAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken) =>
-        _place is not Nowhere || options is { IsStrong: false } or { Mode: TransactionMode.Immediate } || IsFirstWrite(statement) ? default
-        : options.BeginsOnLeader ? barrier.WaitForGroupAsync(options.Database, deadline, cancellationToken)
-        : barrier.WaitAsync(options.Database, Consistency, deadline, cancellationToken);
+    private ValueTask<Failure?> WaitForCommitsAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)
+    {
+        var place = _place;
+        var takesLock = options.Mode == TransactionMode.Immediate || (options.LocksAtFirstWrite && place is OnLeader);
+        return !options.IsStrong || takesLock || place is OnSnapshot || IsFirstWrite(statement) ? default
+            : place is OnLeader || options.BeginsOnLeader ? barrier.WaitForGroupAsync(options.Database, deadline, cancellationToken)
+            : barrier.WaitAsync(options.Database, Consistency, deadline, cancellationToken);
+    }
 
     /// <summary>
     /// Whether the transaction begins with a write. That needs no snapshot, so it does not depend on other clients' reads.
@@ -939,11 +946,14 @@ internal sealed class Transaction(
             return null;
         }
 
-        var commit = group.FlushAsync();
+        // If the database is unchanged, the group was refused, or a failover has put it behind the heir. Then it waits for the heir's lock.
+        var (commit, last) = (group.FlushAsync(), reply.Point!.Position);
+        deadline = last <= granted ? deadline.Earlier(owner.Time.DeadlineAfter(_refusalDelayMax)) : deadline;
         await ((Task)commit).WaitAsync(deadline.Remaining, owner.Time, cancellationToken).SuppressThrowing();
         cancellationToken.ThrowIfCancellationRequested();
-        var entry = commit.IsCompleted ? (await commit as WriteResult.Done)?.Index : null;
-        return reply.Point!.Position <= (entry ?? granted) ? null
+        var isSettled = commit.IsCompleted;
+        var entry = isSettled ? (await commit as WriteResult.Done)?.Index : null;
+        return isSettled && last <= (entry ?? granted) ? null
             : entry is null ? TransactionJournal.PredecessorLost
             : TransactionJournal.Overtaken;
     }
