@@ -3,6 +3,7 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
@@ -72,6 +73,44 @@ public sealed class DatabaseMoveTests
         }
 
         Done(await deletion);
+    }
+
+    [Scenario]
+    public async Task Transaction_that_reaches_the_leader_while_it_deletes_the_file_gets_the_address()
+    {
+        await using var source = await TenantCluster.StartAsync();
+        await using var target = await ScenarioCluster.FormAsync(null, size: 1);
+
+        // This node does not learn of the move, so it leaves the refusal to the leader.
+        using var late = source.Network.Hold(letter => letter is { To: 2, Raft: AppendEntries { Entries.Count: > 0 } });
+        var id = await FreezeAsync(source, target);
+        Done(await StepAsync(source, id, MoveStep.Commit));
+
+        var deletion = DeleteAsync(source, id);
+        List<Task<Failure?>> begins = [];
+        while (source[0].Databases.Names.Contains("b"))
+        {
+            begins.Add(BeginAsync());
+            await source.Loop.DelayAsync(TimeSpan.FromMilliseconds(1));
+        }
+
+        Done(await deletion);
+        (await Task.WhenAll(begins)).Select(failure => failure?.Address ?? $"{failure}").Distinct().Should().Equal(Address);
+
+        async Task<Failure?> BeginAsync()
+        {
+            using var transaction = source[2]
+                .Transactions.Open(
+                    new()
+                    {
+                        Database = "b",
+                        Mode = TransactionMode.Immediate,
+                        Client = _client.Client,
+                    },
+                    out _
+                )!;
+            return await transaction.BeginAsync(_limit, default);
+        }
     }
 
     [Scenario]

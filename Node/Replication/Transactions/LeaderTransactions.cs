@@ -354,7 +354,8 @@ internal sealed class LeaderTransactions(
         {
             foreach (var transaction in _all.Values.Where(t => t.Start.Database == database && t.Stage is not Proposed).ToList())
             {
-                Abort(transaction, TransactionExecutor.Replaced(database));
+                // A move also drops its database. Its clients need the new address, or they would fail instead of following it.
+                Abort(transaction, authority.CheckMove(database) ?? TransactionExecutor.Replaced(database));
             }
         });
 
