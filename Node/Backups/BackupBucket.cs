@@ -67,13 +67,8 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
 
     public async Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken)
     {
-        if (await Store.FindAsync(name, cancellationToken) is not { } found)
-        {
-            return null;
-        }
-
-        // A wrong checksum means either a bad transfer or a damaged object. Only the latter happens twice.
-        for (var isRepeated = false; ; isRepeated = true)
+        var found = await Store.FindAsync(name, cancellationToken);
+        for (var isRepeated = false; found is not null; isRepeated = true)
         {
             try
             {
@@ -82,12 +77,26 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
             }
             catch (ObjectStoreException e) when (e.IsDamage)
             {
+                // A wrong checksum means either a bad transfer or a damaged object. Only the latter happens twice.
                 if (isRepeated)
                 {
                     throw new InvalidDataException("Its checksum is wrong in the store.", e);
                 }
             }
+            catch (ObjectStoreException e) when (!e.IsTransient)
+            {
+                // Nodes delete expired objects and replace damaged ones at any time. That is no failure of the store.
+                var current = await Store.FindAsync(name, cancellationToken);
+                if (current?.ETag == found.ETag || (isRepeated && current is not null))
+                {
+                    throw;
+                }
+
+                found = current;
+            }
         }
+
+        return null;
     }
 
     public async Task DeleteAsync(IEnumerable<string> names, CancellationToken cancellationToken)

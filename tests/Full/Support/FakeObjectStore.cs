@@ -101,6 +101,19 @@ internal sealed class FakeObjectStore : IAsyncDisposable
         }
     }
 
+    /// <summary>Stores an object without a request, or deletes it if the content is null.</summary>
+    public void Write(string key, byte[]? content)
+    {
+        lock (_lock)
+        {
+            _objects.Remove(key);
+            if (content is not null)
+            {
+                _objects.Add(key, content);
+            }
+        }
+    }
+
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
     /// <summary>Has a suffix like an object of several parts. Otherwise, the client expects the content's MD5.</summary>
@@ -259,6 +272,11 @@ internal sealed class FakeObjectStore : IAsyncDisposable
         if (!_objects.TryGetValue(key, out var content))
         {
             return (404, Error("NoSuchKey"));
+        }
+
+        if (context.Request.Headers.IfMatch is [{ } expected] && expected.Trim('"') != ETagOf(content).Trim('"'))
+        {
+            return (412, Error("PreconditionFailed"));
         }
 
         context.Response.Headers.ETag = ETagOf(content);

@@ -1,4 +1,5 @@
 using System.Formats.Tar;
+using System.Text;
 using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
 using DistDb.Node.ObjectStorage;
@@ -99,6 +100,28 @@ public sealed class BackupBucketTests : IAsyncLifetime
         var prepare = () => target.PrepareAsync(CancellationToken.None);
 
         (await prepare.Should().ThrowAsync<ObjectStoreException>()).WithMessage("*does not return objects as they were written*");
+    }
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("the new content")]
+    public async Task Object_that_is_deleted_or_replaced_as_its_download_begins_is_fetched_as_it_is_now(string? replacement)
+    {
+        using var target = Open("node-1");
+        _server.Write("folder/object", "old"u8.ToArray());
+        _server.Fault = request =>
+        {
+            if (request.StartsWith("GET", StringComparison.Ordinal))
+            {
+                _server.Write("folder/object", replacement is null ? null : Encoding.UTF8.GetBytes(replacement));
+            }
+
+            return ObjectStoreFault.None;
+        };
+
+        var path = await target.FetchAsync("object", Path.Combine(_folder.FullName, "download"), CancellationToken.None);
+
+        (path is null ? null : await File.ReadAllTextAsync(path)).Should().Be(replacement);
     }
 
     private static BackupName NameAt(int hour) => new(new(2026, 1, 1, hour, 0, 0, TimeSpan.Zero), hour);
