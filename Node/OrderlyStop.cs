@@ -73,8 +73,15 @@ internal sealed partial class OrderlyStop(
         // A load balancer has already given up on a node that is not ready, and has no alternative to the only one.
         var mayBeChosen = node.Readiness.IsReady && node.Topology.Peers.Count > 0 && connections.IsChecked;
         node.BeginDrain();
-        connections.BeginDrain();
-        await Task.Delay(mayBeChosen ? shutdownDelay : TimeSpan.Zero, cancellationToken).SuppressThrowing();
+
+        // Without a load balancer, a client whose connection is closed now would connect to this node again. The system resets a new
+        // connection if the listener closes just then, and that client could not know whether its request was executed.
+        if (mayBeChosen && shutdownDelay > TimeSpan.Zero)
+        {
+            connections.BeginDrain();
+            await Task.Delay(shutdownDelay, cancellationToken).SuppressThrowing();
+        }
+
         if (await node.Transactions.DrainAsync(cancellationToken) is > 0 and var count)
         {
             LogTransactionsEnd(logger, count);

@@ -84,6 +84,7 @@ internal sealed class ClientConnections(IConnectionListenerFactory transport) : 
             await listener.UnbindAsync();
         }
 
+        BeginDrain();
         await _closing.CancelAsync();
         var beganAtMs = Environment.TickCount64;
         using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
