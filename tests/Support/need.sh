@@ -1,8 +1,20 @@
 # Sourced by other scripts: finds required programs, and installs their Debian packages.
 
+# The exit code of a suite that this machine cannot run, as in Automake.
+cannot_run_status=77
+
+# What the suites remember from one run to the next.
+state_folder=${XDG_STATE_HOME:-$HOME/.local/state}/distdb-tests
+
 # What the tests in tests/Full and the native build run, as arguments for "need".
 full_test_programs=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsmasq-base nginx=nginx-light gcc=build-essential
   haproxy=haproxy python3=python3 promtool=prometheus)
+
+# Ends a suite without a result.
+cannot_run() { # reason
+  echo "$1" >&2
+  exit "$cannot_run_status"
+}
 
 has() { # program...
   local program
@@ -28,7 +40,9 @@ need() { # program=debian-package...
     echo "Installing the Debian packages ${missing[*]} ..."
     # An unrelated package source may be unreachable, so only the installation decides.
     "${as_root[@]}" apt-get update -qq || true
-    if "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; then
+    # Another suite may be installing its own packages.
+    if "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -y -qq --no-install-recommends \
+      "${missing[@]}" >/dev/null; then
       # The tests need only the programs of these packages, but they also start servers.
       for server in prometheus postgresql nginx-light haproxy; do
         [[ " ${missing[*]} " != *" $server "* || ! -d /run/systemd/system ]] || "${as_root[@]}" systemctl disable --now "${server%-light}"
@@ -37,7 +51,7 @@ need() { # program=debian-package...
     fi
   fi
   echo "Some tests require more packages. To install them, run as root: apt-get install --no-install-recommends ${missing[*]}" >&2
-  return 1
+  return "$cannot_run_status"
 }
 
 # The browser for tests. Prefers the headless shell, which needs much less processor time than the whole browser.
@@ -54,6 +68,6 @@ need_chromium() {
 
 # Installs the npm packages of a folder, unless they are up to date. npm writes its own lock file last.
 need_npm_packages() { # folder
-  has_npm || { echo "$0 requires npm with Node.js 20.19 or newer." >&2; return 1; }
+  has_npm || cannot_run "$0 requires npm with Node.js 20.19 or newer."
   [[ $1/node_modules/.package-lock.json -nt $1/package-lock.json ]] || (cd "$1" && npm ci --silent --no-fund --no-audit --ignore-scripts)
 }
