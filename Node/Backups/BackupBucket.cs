@@ -12,6 +12,9 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
     : IBackupTarget,
         IDisposable
 {
+    /// <summary>Ends the download of an object that keeps changing.</summary>
+    private const int FetchAttemptsMax = 4;
+
     private const string LockName = ".distdb-backup.lock";
     private const string OwnerName = ".distdb-backup.owner";
 
@@ -67,8 +70,10 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
 
     public async Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken)
     {
+        // A wrong checksum means either a bad transfer or a damaged object. Only the latter happens twice with the same content.
+        string? suspectETag = null;
         var found = await Store.FindAsync(name, cancellationToken);
-        for (var isRepeated = false; found is not null; isRepeated = true)
+        for (var attempt = 1; found is not null; attempt++)
         {
             try
             {
@@ -77,17 +82,14 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
             }
             catch (ObjectStoreException e) when (e.IsDamage)
             {
-                // A wrong checksum means either a bad transfer or a damaged object. Only the latter happens twice.
-                if (isRepeated)
-                {
-                    throw new InvalidDataException("Its checksum is wrong in the store.", e);
-                }
+                suspectETag =
+                    found.ETag != suspectETag ? found.ETag : throw new InvalidDataException("Its checksum is wrong in the store.", e);
             }
-            catch (ObjectStoreException e) when (!e.IsTransient)
+            catch (ObjectStoreException e) when (!e.IsTransient && attempt < FetchAttemptsMax)
             {
                 // Nodes delete expired objects and replace damaged ones at any time. That is no failure of the store.
                 var current = await Store.FindAsync(name, cancellationToken);
-                if (current?.ETag == found.ETag || (isRepeated && current is not null))
+                if (current?.ETag == found.ETag)
                 {
                     throw;
                 }

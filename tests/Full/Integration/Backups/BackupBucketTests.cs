@@ -103,9 +103,13 @@ public sealed class BackupBucketTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(null)]
-    [InlineData("the new content")]
-    public async Task Object_that_is_deleted_or_replaced_as_its_download_begins_is_fetched_as_it_is_now(string? replacement)
+    [InlineData(null, 0)]
+    [InlineData("the new content", 0)]
+    [InlineData("the new content", 1)]
+    public async Task Object_that_is_deleted_or_replaced_as_its_download_begins_is_fetched_as_it_is_now(
+        string? replacement,
+        int damagedCount
+    )
     {
         using var target = Open("node-1");
         _server.Write("folder/object", "old"u8.ToArray());
@@ -113,6 +117,11 @@ public sealed class BackupBucketTests : IAsyncLifetime
         {
             if (request.StartsWith("GET", StringComparison.Ordinal))
             {
+                if (damagedCount-- > 0)
+                {
+                    return ObjectStoreFault.FlippedBit;
+                }
+
                 _server.Write("folder/object", replacement is null ? null : Encoding.UTF8.GetBytes(replacement));
             }
 
