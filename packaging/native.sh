@@ -42,9 +42,12 @@ case $(uname -m) in
 esac
 
 rm -rf "$folder"
-# CI analyzes the code in its regular build. With separate folders, neither build invalidates the other, and both can run at once.
-dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:StrictBuild=false \
-  --artifacts-path "$folder-build" -o "$folder" --nologo -v quiet >&2
+# The libraries come from the regular build, which the tests have usually made already.
+dotnet build DistDb.csproj --nologo -v quiet -clp:NoSummary >&2
+# By default, the compiler's garbage collector saves memory, which makes the build much slower.
+DOTNET_GCgen0size=0x10000000 DOTNET_GCDynamicAdaptationMode=0 DOTNET_gcConcurrent=0 \
+  dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:StrictBuild=false \
+  -p:RestoreRecursive=false -p:BuildProjectReferences=false -o "$folder" --nologo -v quiet >&2
 files=$(find "$folder" -type f -printf '%P\n')
 [[ $files == distdb ]] || fail "more than one file was published: $files"
 # Written last, so that an interrupted build is never used.
