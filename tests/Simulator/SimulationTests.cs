@@ -10,7 +10,7 @@ public sealed class SimulationTests
     public async Task Random_seeds_pass()
     {
         HashSet<string> seen = [];
-        foreach (var seed in Enumerable.Range(TestSize.Seed, TestSize.Of(small: 12, large: 100)))
+        foreach (var seed in Enumerable.Range(TestSize.Seed, TestSize.Of(small: 6, large: 100)))
         {
             seen.UnionWith((await RunAsync(new(seed))).Counts.Keys);
         }
@@ -34,7 +34,7 @@ public sealed class SimulationTests
         ];
 
         // Each change of the node or the faults gives a seed another run, and the first few may all lack a rare success.
-        foreach (var seed in Enumerable.Range(TestSize.Seed + 100, 12).TakeWhile(_ => !seen.IsSupersetOf(successes)))
+        foreach (var seed in Enumerable.Range(TestSize.Seed + 100, 18).TakeWhile(_ => !seen.IsSupersetOf(successes)))
         {
             seen.UnionWith((await RunAsync(new(seed))).Counts.Keys);
         }

@@ -18,6 +18,10 @@ internal static class TestSize
     /// <summary>Returns the value for the current form.</summary>
     public static T Of<T>(T small, T large) => _seed is null ? small : large;
 
+    /// <summary>The same with a third value, which is too long for a release. <c>tests/run.sh large --longest</c> selects it.</summary>
+    public static T Of<T>(T small, T large, T longest) =>
+        Of(small, Environment.GetEnvironmentVariable("LONGEST_TESTS") is { Length: > 0 } ? longest : large);
+
     /// <summary>Returns the seeds from 1 to the count for the current form. The large form adds as many new ones.</summary>
     public static int[] Seeds(int small, int large) =>
         [.. Enumerable.Range(1, Of(small, large)).Union(Enumerable.Range(Seed, Of(small: 0, large)))];

@@ -20,7 +20,8 @@ internal static class Wait
         var started = time.GetTimestamp();
 
         // Most conditions are met within milliseconds. For the others, frequent checks would take the processor from the nodes.
-        for (var pauseMs = 1; !await isTrue(); pauseMs = Math.Min(2 * pauseMs, 20))
+        var pauseMaxMs = EventLoop.Current is null ? 64 : 20;
+        for (var pauseMs = 1; !await isTrue(); pauseMs = Math.Min(2 * pauseMs, pauseMaxMs))
         {
             if (time.GetElapsedTime(started) > (limit ?? _timeout))
             {

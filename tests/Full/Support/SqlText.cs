@@ -4,25 +4,12 @@ namespace DistDb.Tests.Support;
 internal static class SqlText
 {
     /// <summary>Returns the statements of a script without semicolons, leading comments and surrounding white space.</summary>
-    public static List<string> SplitStatements(string script) => [.. SplitAt(script, ';', 0).Select(SkipBlank).Where(s => s.Length > 0)];
+    public static List<string> SplitStatements(string script) => [.. SplitAtSemicolons(script).Select(SkipBlank).Where(s => s.Length > 0)];
 
-    /// <summary>Splits <c>INSERT ... VALUES (..), (..)</c> into one statement per row. Returns other statements unchanged.</summary>
-    public static IEnumerable<string> SplitRows(string statement)
+    /// <summary>Splits at each semicolon outside of quotes, comments and parentheses.</summary>
+    private static IEnumerable<string> SplitAtSemicolons(string text)
     {
-        var values = statement.IndexOf(" VALUES", StringComparison.Ordinal);
-        if (!statement.StartsWith("INSERT ", StringComparison.Ordinal) || values < 0)
-        {
-            return [statement];
-        }
-
-        var head = statement[..(values + " VALUES".Length)];
-        return SplitAt(statement[head.Length..], ',', 0).Select(row => head + " " + row.Trim());
-    }
-
-    /// <summary>Splits at each separator outside of quotes, comments and parentheses.</summary>
-    private static IEnumerable<string> SplitAt(string text, char separator, int start)
-    {
-        var depth = 0;
+        var (start, depth) = (0, 0);
         for (var i = 0; i < text.Length; i = EndOfToken(text, i))
         {
             depth += text[i] switch
@@ -31,7 +18,7 @@ internal static class SqlText
                 ')' => -1,
                 _ => 0,
             };
-            if (text[i] == separator && depth == 0)
+            if (text[i] == ';' && depth == 0)
             {
                 yield return text[start..i];
                 start = i + 1;

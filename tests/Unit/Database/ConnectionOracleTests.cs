@@ -33,7 +33,7 @@ public sealed class ConnectionOracleTests : IDisposable
     /// <summary>Plain <c>dotnet test</c> runs only the first.</summary>
     public static IEnumerable<TheoryDataRow<int>> Seeds =>
         TestSize
-            .Seeds(small: 12, large: 300)
+            .Seeds(small: 4, large: 300)
             .Select((seed, i) => i == 0 ? new TheoryDataRow<int>(seed) : new(seed) { Traits = { ["Suite"] = ["extended"] } });
 
     public void Dispose()

@@ -47,7 +47,7 @@ test('a failed node turns red within two seconds, and green again after its rest
   await cluster.whenReady(2)
 })
 
-test('switches to another node if its own fails, and reports it @main', async ({ page, cluster }) => {
+test('switches to another node if its own fails, and reports it', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'cluster')
   await expect(page.getByText('Live status from node 1')).toBeVisible()
   // The other pages are loaded shortly after the first one, which can take long on a busy machine.

@@ -26,7 +26,7 @@ test('shows new writes live, does not move the entries that the user looks at, a
   await expectAccessible(page)
 })
 
-test('filters entries, shows the details of one, and opens it on the SQL page @main', async ({ page, cluster }) => {
+test('filters entries, shows the details of one, and opens it on the SQL page', async ({ page, cluster }) => {
   await cluster.exec('CREATE TABLE IF NOT EXISTS logged (n)')
   await cluster.send({ command: 'exec', query: "INSERT INTO logged VALUES ('needle')" }, 2)
   await open(page, cluster.url(0), 'history')

@@ -16,7 +16,7 @@ test('creates and drops a database, from any node @main', async ({ page, cluster
   await expect(page.locator('tr[data-database="shop"]')).toHaveCount(0)
 })
 
-test('copies a database, and finds it among more than a hundred @main', async ({ page, cluster }) => {
+test('copies a database, and finds it among more than a hundred', async ({ page, cluster }) => {
   const names = Array.from({ length: 110 }, (_, i) => `many_${100 + i}`)
   // One at a time, because the nodes create them one after another, and the last of 110 could reach its time limit on a busy machine.
   for (const database of names) {
@@ -85,7 +85,7 @@ test('allows all nodes to change the schema', async ({ page, cluster }) => {
   await expect(policy).not.toBeChecked()
 })
 
-test('downloads a complete SQLite file as a backup from any node @main', async ({ page, cluster }) => {
+test('downloads a complete SQLite file as a backup from any node', async ({ page, cluster }) => {
   await cluster.exec('CREATE TABLE IF NOT EXISTS kept (id INTEGER PRIMARY KEY, content BLOB)')
   await cluster.exec('INSERT INTO kept (content) VALUES (randomblob(300000))')
   await page.addInitScript(() => delete (window as { showSaveFilePicker?: unknown }).showSaveFilePicker)

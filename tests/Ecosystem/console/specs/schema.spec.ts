@@ -9,7 +9,7 @@ test.afterAll(async ({ cluster }) => {
   await cluster.send({ command: 'drop_db', database: 'designed' })
 })
 
-test('creates a table with a foreign key, adds a column and an index, and drops them @main', async ({ page, cluster }) => {
+test('creates a table with a foreign key, adds a column and an index, and drops them', async ({ page, cluster }) => {
   // Not the master, which must change the schema.
   await open(page, cluster.url(2), 'data/designed')
   await page.getByRole('link', { name: 'New table' }).click()

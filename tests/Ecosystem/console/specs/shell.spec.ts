@@ -43,7 +43,7 @@ test('every page is accessible, in light theme on a desktop and dark theme on a 
 })
 
 for (const system of ['light', 'dark'] as const) {
-  test(`tables and results are readable in both themes if the system's theme is ${system} @main`, async ({ page, cluster }, info) => {
+  test(`tables and results are readable in both themes if the system's theme is ${system}`, async ({ page, cluster }, info) => {
     await cluster.exec("CREATE TABLE IF NOT EXISTS themed AS SELECT 1 AS id, 'Ann' AS name, NULL AS note, x'00ff' AS picture")
     await page.emulateMedia({ colorScheme: system, reducedMotion: 'reduce' })
     await open(page, cluster.url(0), 'data/main/themed')

@@ -239,7 +239,7 @@ test('the confirmation of a statement names its cascades', async ({ page, cluste
   await cluster.send({ command: 'drop_db', database: 'cascading' })
 })
 
-test('sends a schema change to the master, and then completes the new name @main', async ({ page, cluster }) => {
+test('sends a schema change to the master, and then completes the new name', async ({ page, cluster }) => {
   await open(page, cluster.url(1), 'sql')
   await page.getByRole('combobox', { name: 'Node', exact: true }).click()
   await page.getByRole('option', { name: 'Node 1' }).click()

@@ -74,7 +74,7 @@ public sealed class PointInTimeTests : IDisposable
         Operate(new CreateDatabaseOperation("b", false, ForeignKeys: false));
         var workloads = names.ToDictionary(n => n, n => new Workload(seed + n.Length + n[0]).Writes().GetEnumerator());
         List<(string Name, string Path, long Index)> points = [];
-        while (_log.LastIndex.Value < 500 || points.Count < 10)
+        while (_log.LastIndex.Value < TestSize.Of(small: 100, large: 500) || points.Count < 10)
         {
             _timeMs += random.Next(3);
             List<WriteCommand> writes = [];

@@ -306,6 +306,7 @@ public sealed partial class DatabaseSetTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Hundreds_of_databases_can_be_read_with_few_open_files()
     {
         for (var i = 0; i < 100; i++)

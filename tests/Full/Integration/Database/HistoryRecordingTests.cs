@@ -48,12 +48,12 @@ public sealed class HistoryRecordingTests : IDisposable
 
     /// <summary>An entry deletes at most 2,000 rows. Below that, one deletion is enough for all delayed entries.</summary>
     [Theory]
-    [InlineData(4500, 100_000)]
+    [InlineData(4500, 100_000, Traits = ["Suite", "large"])]
     [InlineData(2510, 100_000)]
     [InlineData(2511, 100_000)]
     [InlineData(2512, 100_000)]
-    [InlineData(10, 100_000)]
-    [InlineData(10_000, 5)]
+    [InlineData(10, 100_000, Traits = ["Suite", "large"])]
+    [InlineData(10_000, 5, Traits = ["Suite", "large"])]
     [InlineData(10_000, 52)]
     public void Rows_of_a_large_history_do_not_depend_on_the_delay(int rowsMax, long ageMaxMs)
     {

@@ -6,6 +6,7 @@ using DistDb.Tests.Support.Sql;
 namespace DistDb.Tests.Integration.Database;
 
 /// <summary>With any schema, writes can be recorded and replayed, and the content can be compared.</summary>
+[Trait("Suite", "large")]
 public sealed class RandomSchemaTests(ITestOutputHelper output)
 {
     [Fact]

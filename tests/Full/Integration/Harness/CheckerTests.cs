@@ -5,6 +5,7 @@ using DistDb.Tests.Checkers.Linearizability.Models;
 namespace DistDb.Tests.Integration.Harness;
 
 /// <summary>The checker with histories whose verdict is known.</summary>
+[Trait("Suite", "large")]
 public sealed class CheckerTests
 {
     [Fact]

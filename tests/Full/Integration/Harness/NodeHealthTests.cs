@@ -5,6 +5,7 @@ using DistDb.Tests.Harness.Soak;
 namespace DistDb.Tests.Integration.Harness;
 
 /// <summary>Which nodes a soak run expects to commit writes.</summary>
+[Trait("Suite", "large")]
 public sealed class NodeHealthTests
 {
     private readonly NodeHealth _health = new();

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Time.Testing;
 namespace DistDb.Tests.Integration.Harness;
 
 /// <summary>Which pauses of writes make a soak run fail.</summary>
+[Trait("Suite", "large")]
 public sealed class PauseDetectorTests
 {
     private readonly FakeTimeProvider _time = new();

@@ -4,6 +4,7 @@ using DistDb.Tests.Checkers.Linearizability.Models;
 namespace DistDb.Tests.Integration.Harness;
 
 /// <summary>Compares the checker with the brute-force definition on thousands of small histories of each model.</summary>
+[Trait("Suite", "large")]
 public sealed class RandomHistoryTests(ITestOutputHelper output)
 {
     private const int HistoryCount = 20_000;

@@ -4,6 +4,7 @@ using DistDb.Tests.Checkers.Serializability;
 namespace DistDb.Tests.Integration.Harness;
 
 /// <summary>Histories with known anomalies. All transactions overlap in time, unless a test says otherwise.</summary>
+[Trait("Suite", "large")]
 public sealed class SerializabilityCheckerTests
 {
     private const long X = 100;

@@ -31,11 +31,11 @@ public sealed class ObjectTransferTests : IAsyncLifetime
 
     [Theory]
     [InlineData(0, true)]
-    [InlineData(1000, true)]
+    [InlineData(1000, true, Traits = ["Suite", "large"])]
     [InlineData(1000, false)]
     [InlineData(PartBytes, true)]
     [InlineData((2 * PartBytes) + 12345, true)]
-    [InlineData((2 * PartBytes) + 12345, false)]
+    [InlineData((2 * PartBytes) + 12345, false, Traits = ["Suite", "large"])]
     public async Task Objects_are_stored_and_returned_unchanged(int size, bool isComplete)
     {
         _server.IsComplete = isComplete;
@@ -61,7 +61,7 @@ public sealed class ObjectTransferTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(ObjectStoreFault.Unavailable)]
+    [InlineData(ObjectStoreFault.Unavailable, Traits = ["Suite", "large"])]
     [InlineData(ObjectStoreFault.LostResponse)]
     public async Task Upload_continues_after_each_request_failed(ObjectStoreFault fault)
     {

@@ -28,9 +28,9 @@ public sealed class PowerFailureTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Theory]
-    [InlineData(1, 0.1)]
+    [InlineData(1, 0.1, Traits = ["Suite", "large"])]
     [InlineData(2, 0.5)]
-    [InlineData(3, 0.9)]
+    [InlineData(3, 0.9, Traits = ["Suite", "large"])]
     public void A_power_failure_at_any_write_loses_at_most_the_unfinished_change(int seed, double failedSyncRate)
     {
         _random = new(seed);

@@ -6,6 +6,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Integration.Support;
 
 /// <summary>The faults of <see cref="TcpProxy"/> have the described effects.</summary>
+[Trait("Suite", "large")]
 public sealed class TcpProxyTests : IAsyncLifetime, IDisposable
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(20);

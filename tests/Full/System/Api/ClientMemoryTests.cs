@@ -36,9 +36,9 @@ public sealed class ClientMemoryTests(ClientMemoryTests.Fixture fixture) : IClas
 
     [Theory]
     [InlineData("/query", """{"command":"query","query":"SELECT 1","params":[*]}""")]
-    [InlineData("/query", """{"command":"search","table":"t","condition":{"a":{"in":[*]}}}""")]
-    [InlineData("/transactions", """{"statements":[{"query":"SELECT 1","params":[*]}]}""")]
-    [InlineData("/db/main", """{"statements":[*]}""")]
+    [InlineData("/query", """{"command":"search","table":"t","condition":{"a":{"in":[*]}}}""", Traits = ["Suite", "large"])]
+    [InlineData("/transactions", """{"statements":[{"query":"SELECT 1","params":[*]}]}""", Traits = ["Suite", "large"])]
+    [InlineData("/db/main", """{"statements":[*]}""", Traits = ["Suite", "large"])]
     [InlineData("/db/main/v3/pipeline", """{"requests":[],"unknown":[*]}""")]
     public async Task Bodies_with_very_many_small_values_are_refused_before_they_are_parsed(string path, string shape)
     {
@@ -102,7 +102,7 @@ public sealed class ClientMemoryTests(ClientMemoryTests.Fixture fixture) : IClas
     /// <summary>The transactions arrive at the follower, so only the leader has the statements of those that have written.</summary>
     [Theory]
     [InlineData("concurrent", "INSERT INTO t VALUES (length('{0}'))")]
-    [InlineData("read_only", "SAVEPOINT {0}")]
+    [InlineData("read_only", "SAVEPOINT {0}", Traits = ["Suite", "large"])]
     public async Task Statements_of_open_transactions_count(string mode, string statement)
     {
         var (greedy, other) = (await CreateTenantAsync(), await CreateTenantAsync());
@@ -150,6 +150,7 @@ public sealed class ClientMemoryTests(ClientMemoryTests.Fixture fixture) : IClas
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Ended_transactions_keep_no_statements()
     {
         var (tenant, node) = (await CreateTenantAsync(), Cluster.Master);

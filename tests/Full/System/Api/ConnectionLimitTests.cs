@@ -28,6 +28,7 @@ public sealed class ConnectionLimitTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     [SupportedOSPlatform("linux")]
     public async Task Connections_get_the_file_handles_of_open_databases_but_never_the_last_ones()
     {

@@ -15,7 +15,7 @@ public sealed class EndedTokenTests(EndedTokenTests.Fixture fixture) : IClassFix
     private TokenClient Admin => fixture.Admin;
 
     [Theory]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Suite", "large"])]
     [InlineData(false)]
     public async Task Every_route_returns_401_and_changes_nothing_if_the_token_ends_during_the_request(bool expires)
     {

@@ -60,7 +60,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Suite", "large"])]
     public async Task Repeated_COMMIT_with_a_key_gets_the_outcome_although_its_node_has_failed(bool isCommitted)
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--timeout", "120s");
@@ -529,6 +529,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Node_without_a_majority_names_the_URL_for_local_reads()
     {
         await using var cluster = await ProcessCluster.StartAsync(1, "--timeout", "3s");
@@ -545,6 +546,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Stream_reads_its_writes_on_a_node_that_lags()
     {
         // On a busy machine, the slow write takes longer than the default time limit.

@@ -14,8 +14,18 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
 
     [Theory]
     [InlineData("/query", """{"command":"run","query":"INSERT INTO late1 VALUES (1)"}""", "late1")]
-    [InlineData("/query", """{"command":"query","query":"INSERT INTO late2 VALUES (1) RETURNING a"}""", "late2")]
-    [InlineData("/", """{"statements":["WITH one AS (SELECT 1) INSERT INTO late3 SELECT * FROM one"]}""", "late3")]
+    [InlineData(
+        "/query",
+        """{"command":"query","query":"INSERT INTO late2 VALUES (1) RETURNING a"}""",
+        "late2",
+        Traits = ["Suite", "large"]
+    )]
+    [InlineData(
+        "/",
+        """{"statements":["WITH one AS (SELECT 1) INSERT INTO late3 SELECT * FROM one"]}""",
+        "late3",
+        Traits = ["Suite", "large"]
+    )]
     public async Task Write_through_a_node_that_does_not_know_the_table_yet_succeeds(string path, string body, string table)
     {
         var (master, leader) = (api.Cluster.Master, await api.Cluster.FindLeaderAsync());
@@ -130,6 +140,7 @@ public sealed class HranaTests(ApiCluster api) : IClassFixture<ApiCluster>
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Write_through_a_node_that_does_not_know_the_database_yet_succeeds()
     {
         await using var cluster = await ProcessCluster.StartAsync(2);

@@ -101,7 +101,11 @@ public sealed class HttpTests(ApiCluster api)
     public async Task Request_body_of_the_maximum_size_is_replicated()
     {
         (await Cluster.Master.ExecAsync("CREATE TABLE IF NOT EXISTS big (v)")).IsOk.Should().BeTrue();
-        foreach (var node in Cluster.Nodes)
+
+        // A follower also has to forward the body.
+        var leader = await Cluster.FindLeaderAsync();
+        var receivers = Cluster.Nodes.OrderBy(node => node == leader).Take(TestSize.Of(small: 1, large: 3)).ToList();
+        foreach (var node in receivers)
         {
             var body = Body(BodyBytesMax, $"big {node.Id}");
             body.Length.Should().Be(BodyBytesMax);
@@ -122,7 +126,7 @@ public sealed class HttpTests(ApiCluster api)
         await Cluster.ConvergeAsync();
         foreach (var node in Cluster.Nodes)
         {
-            (await node.QueryAsync("SELECT count(*), min(length(v)) > 16000000 FROM big")).Rows.Should().Be("[[3,1]]");
+            (await node.QueryAsync("SELECT count(*), min(length(v)) > 16000000 FROM big")).Rows.Should().Be($"[[{receivers.Count},1]]");
         }
 
         // A value of this size can also be read.

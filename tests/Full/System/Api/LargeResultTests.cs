@@ -38,7 +38,7 @@ public sealed class LargeResultTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(1_000_000, 20)]
+    [InlineData(1_000_000, 20, Traits = ["Suite", "large"])]
     [InlineData(300, 1_000_000)]
     public async Task Large_results_are_streamed_with_bounded_memory(int rowCount, int textLength)
     {
@@ -51,6 +51,7 @@ public sealed class LargeResultTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Streamed_and_small_results_have_the_same_JSON_format()
     {
         var answer = await Node.PostAsync(Query("SELECT n, 'text' AS t FROM c LIMIT 100000"));
@@ -81,6 +82,7 @@ public sealed class LargeResultTests(ITestOutputHelper output) : IAsyncLifetime
 
     /// <summary>The lengths of these results include those of Kestrel's first buffers.</summary>
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Small_results_of_any_length_are_sent_as_CSV()
     {
         foreach (var length in Enumerable.Range(1, 300).Concat(Enumerable.Range(3_800, 400)))

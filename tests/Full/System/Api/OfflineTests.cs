@@ -60,11 +60,20 @@ public sealed class OfflineTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData("""{"query":"INSERT INTO t (id, name) VALUES (7, 'ann')"}""", "constraint", "UNIQUE")]
-    [InlineData("""{"query":"UPDATE t SET name = 'x' WHERE name = 'old'","expected_rows":1}""", "unexpected_rows", "0 rows")]
+    [InlineData("""{"query":"INSERT INTO t (id, name) VALUES (7, 'ann')"}""", "constraint", "UNIQUE", Traits = ["Suite", "large"])]
     [InlineData("""{"query":"INSERT INTO t (name) VALUES ('bob')"}""", "unexpected_keys", "key 3, but its client was told the key 2")]
-    [InlineData("""{"query":"INSERT OR IGNORE INTO t VALUES (9, 'ann')"}""", "unexpected_keys", "inserted no row")]
-    [InlineData("""{"query":"INSERT INTO log SELECT max(id) FROM t RETURNING *"}""", "unexpected_keys", "(2), but its client was told (1)")]
+    [InlineData(
+        """{"query":"INSERT OR IGNORE INTO t VALUES (9, 'ann')"}""",
+        "unexpected_keys",
+        "inserted no row",
+        Traits = ["Suite", "large"]
+    )]
+    [InlineData(
+        """{"query":"INSERT INTO log SELECT max(id) FROM t RETURNING *"}""",
+        "unexpected_keys",
+        "(2), but its client was told (1)",
+        Traits = ["Suite", "large"]
+    )]
     public async Task A_conflict_is_reported_and_blocks_later_writes(string statement, string code, string detail)
     {
         await StartAsync("CREATE TABLE t (id INTEGER PRIMARY KEY, name UNIQUE)", "CREATE TABLE log (n)", "INSERT INTO t VALUES (1, 'old')");
@@ -137,6 +146,7 @@ public sealed class OfflineTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_write_whose_table_has_changed_runs_only_when_the_operator_accepts_the_schema()
     {
         await StartAsync("CREATE TABLE prices (euros)");
@@ -156,6 +166,7 @@ public sealed class OfflineTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_read_replica_keeps_its_outbox_through_a_rebuild()
     {
         _cluster = await ProcessCluster.StartAsync(nodeCount: 0);
@@ -204,6 +215,7 @@ public sealed class OfflineTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_restore_does_not_repeat_a_write_whose_commit_the_outbox_has_missed()
     {
         await StartAsync("CREATE TABLE t (n)");
@@ -230,7 +242,7 @@ public sealed class OfflineTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Suite", "large"])]
     [InlineData(true)]
     public async Task Writes_to_a_dropped_database_are_conflicts(bool isCreatedAgain)
     {

@@ -121,7 +121,7 @@ public sealed class TenantResourceTests
     [Fact]
     public async Task Tokens_are_listed_in_pages()
     {
-        await using var cluster = ProcessCluster.Create(1, _ => [], _ => Tenant.Environment);
+        await using var cluster = ProcessCluster.Create(0, _ => [], _ => Tenant.Environment);
         cluster.StartAll();
         cluster.Master.Authenticate(GuardedCluster.Admin);
         await cluster.WaitUntilReadyAsync();

@@ -113,6 +113,7 @@ public sealed class UnknownCommitTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Replicated_file_repeats_the_unknown_outcome_until_ROLLBACK()
     {
         using var file = new ReplicatedFile(_cluster.Nodes, "Command Timeout=3", "main");

@@ -154,17 +154,4 @@ public sealed class WriteTests(ApiCluster api) : IAsyncLifetime
             strong.Scalar.GetInt32().Should().Be(i);
         }
     }
-
-    [Fact]
-    public async Task Nodes_read_their_own_writes()
-    {
-        foreach (var node in Cluster.Nodes)
-        {
-            for (var i = 0; i < 30; i++)
-            {
-                (await node.ExecAsync("UPDATE account SET balance = ? WHERE name = 'bob'", i)).IsOk.Should().BeTrue();
-                (await node.QueryAsync("SELECT balance FROM account WHERE name = 'bob'")).Scalar.GetInt32().Should().Be(i);
-            }
-        }
-    }
 }

@@ -17,6 +17,7 @@ public sealed partial class AlertTests
     private static readonly string _rules = Repository.PathOf("docs/prometheus-alerts.yml");
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Healthy_cluster_has_no_alert_but_a_dead_node_and_a_lost_quorum_have()
     {
         await using var place = new BackupPlace { Interval = "10s" };

@@ -144,6 +144,7 @@ public sealed class DamagedBackupTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Tenants_take_turns_with_their_downloads()
     {
         await _cluster.RunAsync("shop", "INSERT INTO t VALUES (randomblob(5000000))");

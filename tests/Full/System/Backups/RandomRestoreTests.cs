@@ -6,6 +6,7 @@ using static DistDb.Tests.System.Backups.ExtendedNode;
 namespace DistDb.Tests.System.Backups;
 
 /// <summary>A random history is restored to random times in another cluster, and compared with the states that were recorded.</summary>
+[Trait("Suite", "large")]
 public sealed class RandomRestoreTests(ExtendedNode shared) : IClassFixture<ExtendedNode>, IDisposable
 {
     private const int StepCount = 80;

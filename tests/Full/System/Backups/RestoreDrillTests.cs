@@ -3,10 +3,11 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Backups;
 
-/// <summary>Runs the <see cref="RestoreDrill"/>: once, or in the large form with new seeds for twenty minutes.</summary>
+/// <summary>Runs the <see cref="RestoreDrill"/>: once, or in the large form with new seeds for some minutes.</summary>
 public abstract class RestoreDrillTests(ITestOutputHelper output, bool inBucket)
 {
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Every_restore_gives_the_rows_of_the_model_or_a_predicted_refusal()
     {
         var (started, seed) = (Stopwatch.StartNew(), TestSize.Seed + (inBucket ? 1 : 0));
@@ -24,7 +25,7 @@ public abstract class RestoreDrillTests(ITestOutputHelper output, bool inBucket)
             await using var drill = new RestoreDrill(place, new(seed), nodeCount: seed % 3 == 0 ? 2 : 0, counts);
             await drill.RunAsync(TestSize.Of(small: 25, large: 80), branchesEarly: TestSize.Of(small: true, large: false));
             seed++;
-        } while (started.Elapsed < TimeSpan.FromMinutes(TestSize.Of(small: 0, large: 20)));
+        } while (started.Elapsed < TimeSpan.FromMinutes(TestSize.Of(small: 0, large: 3, longest: 20)));
 
         output.WriteLine(string.Join('\n', counts.Select(count => $"{count.Value, 6} {count.Key}")));
         counts.Keys.Should().Contain("predicted success");

@@ -120,6 +120,7 @@ public sealed class TenantBackupTests : IAsyncLifetime
     [Theory]
     [InlineData("log", "[[2]]")]
     [InlineData("empty", "[[1]]")]
+    [Trait("Suite", "large")]
     public async Task A_new_cluster_rolls_a_failed_database_forward_to_the_entry_of_its_list(string archive, string rows)
     {
         var (_, good) = await WaitForListAsync((await RunAsync("main", "CREATE TABLE t (v)")).Index);
@@ -158,6 +159,7 @@ public sealed class TenantBackupTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_slow_generated_column_delays_neither_a_template_nor_a_new_cluster_for_long()
     {
         await RunAsync("shop", "WITH n(i) AS (SELECT 2 UNION ALL SELECT i + 1 FROM n LIMIT 99999) INSERT INTO t SELECT i FROM n");
@@ -181,6 +183,7 @@ public sealed class TenantBackupTests : IAsyncLifetime
     [InlineData("CREATE TABLE c#(v); CREATE VIRTUAL TABLE f# USING fts4(content=c#); CREATE VIRTUAL TABLE g# USING fts5(v)", 20)]
     [InlineData("CREATE TABLE pragma_index_info(x); CREATE TABLE pragma_table_xinfo(x); CREATE TABLE pragma_index_list(x)", 1)]
     [InlineData("CREATE TABLE k(rowid, oid, _rowid_, a INTEGER, PRIMARY KEY(a, oid)); INSERT INTO k(a) VALUES (9223372036854775807)", 1)]
+    [Trait("Suite", "large")]
     public async Task An_odd_schema_that_was_accepted_is_copied_in_time(string script, int count)
     {
         const string Schema = "SELECT sql FROM sqlite_master ORDER BY name";

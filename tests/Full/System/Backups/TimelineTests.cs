@@ -90,6 +90,7 @@ public sealed class TimelineTests : IAsyncLifetime
     [InlineData("nothing")]
     [InlineData("recover")]
     [InlineData("restore-from")]
+    [Trait("Suite", "large")]
     public async Task Backup_of_an_earlier_tenant_is_not_restored_for_one_that_was_moved_in(string then)
     {
         await using var elsewhere = new BackupPlace();
@@ -130,7 +131,7 @@ public sealed class TimelineTests : IAsyncLifetime
 
     [Theory]
     [InlineData(false, 0)]
-    [InlineData(true, 2)]
+    [InlineData(true, 2, Traits = ["Suite", "large"])]
     public async Task Cluster_on_old_copies_of_its_directories_restores_its_new_writes(bool inBucket, int nodeCount)
     {
         await (inBucket ? _place.UseBucketAsync() : Task.CompletedTask);
@@ -175,6 +176,7 @@ public sealed class TimelineTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Copy_with_a_place_of_its_own_restores_the_later_writes_of_the_original()
     {
         await using var elsewhere = new BackupPlace();
@@ -209,6 +211,7 @@ public sealed class TimelineTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Clone_of_an_idle_cluster_and_the_original_each_restore_their_own_writes()
     {
         var (original, clone) = (await StartAsync(), Create());

@@ -16,6 +16,7 @@ public sealed class BackupTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Online_backup_can_be_restored_to_a_new_cluster()
     {
         var archive = Path.Combine(_folder.FullName, "all.tar");
@@ -49,6 +50,7 @@ public sealed class BackupTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Restore_is_atomic_if_nodes_crash()
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--log-tail", "30");

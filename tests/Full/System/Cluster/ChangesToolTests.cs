@@ -5,24 +5,23 @@ using DistDb.Tools;
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary><c>distdb changes</c> with its output piped to another program.</summary>
-public sealed class ChangesToolTests : IAsyncLifetime
+public sealed class ChangesToolTests : IAsyncDisposable
 {
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(60);
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-changes-");
     private ProcessCluster _cluster = null!;
 
-    public async ValueTask InitializeAsync() => _cluster = await ProcessCluster.StartAsync();
-
     public async ValueTask DisposeAsync()
     {
-        await _cluster.DisposeAsync();
+        await (_cluster?.DisposeAsync() ?? default);
         _folder.Delete(recursive: true);
     }
 
     [Fact]
     public async Task Changes_are_printed_once_despite_a_node_failure_until_the_database_is_dropped()
     {
+        _cluster = await ProcessCluster.StartAsync();
         (await _cluster.Master.PostAsync("""{"command":"create_db","database":"x"}""")).IsOk.Should().BeTrue();
         await ExecAsync("CREATE TABLE a (id INTEGER PRIMARY KEY, v TEXT)");
         await ExecAsync("CREATE TABLE b (id INTEGER PRIMARY KEY)");
@@ -54,6 +53,7 @@ public sealed class ChangesToolTests : IAsyncLifetime
     [Fact]
     public async Task No_change_is_skipped_after_any_line_and_a_purge_removes_deleted_values()
     {
+        _cluster = await ProcessCluster.StartAsync(0);
         (await _cluster.Master.PostAsync("""{"command":"create_db","database":"x"}""")).IsOk.Should().BeTrue();
         await ExecAsync("CREATE TABLE o (id INTEGER PRIMARY KEY)");
         string[] options = ["--url", $"{_cluster.Master.Address}", "--database", "x"];
@@ -81,8 +81,10 @@ public sealed class ChangesToolTests : IAsyncLifetime
 
     /// <summary>Follows "Erase a value everywhere" in docs/security.md.</summary>
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Documented_steps_erase_a_value_from_the_files_of_all_nodes()
     {
+        _cluster = await ProcessCluster.StartAsync();
         (await _cluster.Master.PostAsync("""{"command":"create_db","database":"x"}""")).IsOk.Should().BeTrue();
         await ExecAsync("CREATE VIRTUAL TABLE docs USING fts5(a)");
         await ExecAsync("INSERT INTO docs VALUES ('topsecret'), ('kept')");
@@ -132,7 +134,8 @@ public sealed class ChangesToolTests : IAsyncLifetime
     [InlineData("--from", "1@00000000", "another cluster")]
     public async Task Invalid_change_feed_requests_are_rejected(string option, string value, string named)
     {
-        using var tool = Start("--url", $"{_cluster[1].Address}", option, value);
+        _cluster = await ProcessCluster.StartAsync(0);
+        using var tool = Start("--url", $"{_cluster.Master.Address}", option, value);
         (await tool.WaitForExitAsync(_timeout)).Should().NotBe(0, tool.Output);
         tool.Errors.Should().Contain(named).And.NotContain("   at ");
         tool.Output.Should().BeEmpty();

@@ -38,6 +38,7 @@ public sealed class ClockOffsetTests
     [Theory]
     [InlineData(30)]
     [InlineData(-30)]
+    [Trait("Suite", "large")]
     public async Task One_wrong_clock_does_not_affect_the_cluster_time(int days)
     {
         var wrong = ((long)TimeSpan.FromDays(days).TotalMilliseconds).ToString(CultureInfo.InvariantCulture);

@@ -168,6 +168,7 @@ public sealed class ClusterToolTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Cluster_creates_TLS_certificates_and_can_switch_back_to_HTTP()
     {
         var launcher = await StartReadyAsync("1", "--tls");
@@ -226,6 +227,7 @@ public sealed class ClusterToolTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Cluster_starts_again_on_other_ports()
     {
         await ShouldExitAsync(Start("2", "--", "true"), 0);
@@ -304,6 +306,7 @@ public sealed class ClusterToolTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Launcher_runs_as_an_assembly_of_dotnet()
     {
         var assembly = Path.Combine(AppContext.BaseDirectory, "distdb.dll");
@@ -315,6 +318,7 @@ public sealed class ClusterToolTests : IDisposable
 
     /// <summary>The script writes to ./data, and must find the project from any folder.</summary>
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Script_builds_the_program_and_passes_all_arguments()
     {
         string[] command = ["sh", "-c", "printf '[%s]' \"$@\"; exit 7", "sh", "a b", "", "--help", "@file", "--"];

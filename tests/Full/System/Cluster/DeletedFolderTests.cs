@@ -7,7 +7,7 @@ public sealed class DeletedFolderTests
 {
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Suite", "large"])]
     public async Task Node_repairs_itself_after_its_folder_is_deleted(bool isLeader)
     {
         await using var cluster = await ProcessCluster.StartAsync();
@@ -38,6 +38,7 @@ public sealed class DeletedFolderTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Node_repairs_itself_after_its_files_are_deleted_one_by_one()
     {
         await using var cluster = await ProcessCluster.StartAsync();

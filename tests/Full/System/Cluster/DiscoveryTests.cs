@@ -66,6 +66,7 @@ public sealed class DiscoveryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Node_joins_by_name_and_the_cluster_follows_its_advertised_address()
     {
         // Nothing runs at the first address.
@@ -84,6 +85,7 @@ public sealed class DiscoveryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Initial_nodes_without_their_disks_join_the_grown_cluster_instead_of_forming_another()
     {
         Publish(10, 11, 12, 13, 14);

@@ -30,7 +30,7 @@ public sealed class EncryptedBackupTests : IAsyncLifetime
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Suite", "large"])]
     public async Task A_cluster_starts_from_encrypted_files_after_its_key_was_changed(bool inBucket)
     {
         var store = inBucket ? "s3://bucket" : _place.CreateSubdirectory("store").FullName;

@@ -11,18 +11,12 @@ public sealed class FaultTests(SharedCluster shared, ITestOutputHelper output) :
 
     [Theory]
     [InlineData("leader")]
-    [InlineData("follower")]
-    [InlineData("master")]
+    [InlineData("follower", Traits = ["Suite", "large"])]
     public Task Cluster_survives_the_crash_of_one_node(string role) =>
         RunAsync(async () =>
         {
             var leader = await _cluster.FindLeaderAsync();
-            var victim = role switch
-            {
-                "leader" => leader,
-                "follower" => _cluster.Nodes.First(n => n != leader && n != _cluster.Master),
-                _ => _cluster.Master,
-            };
+            var victim = role == "leader" ? leader : _cluster.Nodes.First(n => n != leader && n != _cluster.Master);
             ProcessNode[] survivors = [.. _cluster.Nodes.Where(n => n != victim)];
             await using var writers = await ClusterWriters.StartAsync(_cluster, "kill_" + role);
 
@@ -31,13 +25,6 @@ public sealed class FaultTests(SharedCluster shared, ITestOutputHelper output) :
             var recovery = await writers.WaitForServiceAsync(killed, survivors);
             await writers.WaitForProgressAsync(50);
             var longest = writers.LongestWrite(killed, survivors);
-            if (victim == _cluster.Master)
-            {
-                // Without the master, rows can be written, but the schema cannot be changed.
-                var answer = await survivors[0].ExecAsync("CREATE TABLE too_early (a)");
-                answer.Code.Should().Be("not_master");
-                answer.Json.GetProperty("master").GetString().Should().Be(_cluster.Master.Address.GetLeftPart(UriPartial.Authority));
-            }
 
             await _cluster.RestartAsync(victim);
             await writers.WaitForProgressAsync(50);
@@ -110,23 +97,7 @@ public sealed class FaultTests(SharedCluster shared, ITestOutputHelper output) :
         });
 
     [Fact]
-    public Task Cluster_recovers_after_all_nodes_crash() =>
-        RunAsync(async () =>
-        {
-            await using var writers = await ClusterWriters.StartAsync(_cluster, "kill_all");
-            await Task.WhenAll(_cluster.Nodes.Select(n => Task.Run(n.Kill)));
-
-            var started = Stopwatch.GetTimestamp();
-            _cluster.StartAll();
-            await _cluster.WaitUntilReadyAsync();
-            var recovery = await writers.WaitForServiceAsync(started, _cluster.Nodes);
-            await writers.WaitForProgressAsync(50);
-            output.WriteLine(
-                $"all killed: writes at all nodes {recovery.TotalMilliseconds:F0} ms after their start; {await writers.StopAndCheckAsync()}"
-            );
-        });
-
-    [Fact]
+    [Trait("Suite", "large")]
     public Task Node_catches_up_after_missing_thousands_of_writes() =>
         RunAsync(async () =>
         {

@@ -45,6 +45,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task The_operator_can_make_room_on_full_disks_even_after_a_restart()
     {
         await StartAsync([48, 48, 48]);
@@ -123,6 +124,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Concurrent_writes_share_the_room_of_the_followers()
     {
         await StartAsync([48, 48, 48]);
@@ -141,6 +143,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(30)]
+    [Trait("Suite", "large")]
     public async Task Later_entries_do_not_take_the_room_of_earlier_ones(int smallCount)
     {
         await StartAsync([64, 64, 64]);
@@ -160,6 +163,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Results_of_idempotent_writes_cannot_fill_the_disk()
     {
         await StartAsync([40]);
@@ -225,6 +229,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_snapshot_needs_room_only_on_its_receiver()
     {
         await StartAsync([48, 48, 48], "--log-tail", "5");
@@ -242,6 +247,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_write_needs_room_on_a_majority_and_the_others_catch_up_later()
     {
         await StartAsync([200, 200, 200]);
@@ -297,6 +303,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_database_can_be_dropped_although_another_program_has_filled_the_only_disk()
     {
         await StartAsync([64]);
@@ -341,6 +348,7 @@ public sealed class FullDiskTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Overlapping_read_transactions_do_not_make_the_write_ahead_log_grow()
     {
         // On a disk of this size, the log restarts after 16 MiB instead of 64.

@@ -15,7 +15,7 @@ public sealed class GracefulStopTests(ITestOutputHelper output)
         await using var cluster = await ProcessCluster.StartAsync();
         (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
         var answered = 0;
-        for (var round = 0; round < 6; round++)
+        for (var round = 0; round < TestSize.Of(small: 3, large: 12); round++)
         {
             var node = cluster[round % cluster.Nodes.Count];
             var counts = new int[Clients];
@@ -61,8 +61,8 @@ public sealed class GracefulStopTests(ITestOutputHelper output)
     [Theory]
     [InlineData("/query", true)]
     [InlineData("/query", false)]
-    [InlineData("/v2/pipeline", false)]
-    [InlineData("/cluster/promote", false)]
+    [InlineData("/v2/pipeline", false, Traits = ["Suite", "large"])]
+    [InlineData("/cluster/promote", false, Traits = ["Suite", "large"])]
     [InlineData("/restore/shop", true)]
     public async Task Clients_that_disconnect_within_a_body_cause_no_errors_in_the_log(string path, bool resets)
     {

@@ -25,6 +25,7 @@ public sealed class LimitTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Endless_statements_are_stopped_without_affecting_the_cluster()
     {
         var before = await _cluster.ConvergeAsync();
@@ -62,7 +63,7 @@ public sealed class LimitTests(ITestOutputHelper output) : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(false)]
+    [InlineData(false, Traits = ["Suite", "large"])]
     [InlineData(true)]
     public async Task A_command_can_ask_for_more_than_the_default_time(bool isInTransaction)
     {

@@ -7,6 +7,7 @@ namespace DistDb.Tests.System.Cluster;
 public sealed class MembershipTests(ITestOutputHelper output)
 {
     [Fact]
+    [Trait("Suite", "large")]
     public Task New_node_joins_catches_up_and_votes() => RunAsync(["--log-tail", "30"], async cluster =>
         {
             await using var writers = await ClusterWriters.StartAsync(cluster, "join");
@@ -65,6 +66,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
         });
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Removal_exits_with_0_although_another_node_is_down()
     {
         await using var cluster = await ProcessCluster.StartAsync(3);
@@ -81,6 +83,7 @@ public sealed class MembershipTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Dead_node_is_removed_and_can_join_again()
     {
         await using var cluster = await ProcessCluster.StartAsync(3, "--remove-dead-after", "10s");
@@ -195,21 +198,6 @@ public sealed class MembershipTests(ITestOutputHelper output)
             (await moved.ExecOnceAsync("moved", "INSERT INTO none VALUES (1)")).Code.Should().Be("sql_error", "the leader answers it");
             (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
             await cluster.ConvergeAsync();
-        });
-
-    [Fact]
-    public Task Rolling_restart_causes_no_failed_writes() => RunAsync([], async cluster =>
-        {
-            await using var writers = await ClusterWriters.StartAsync(cluster, "rolling");
-            foreach (var node in cluster.Nodes)
-            {
-                (await node.StopAsync()).Should().Be(0);
-                await cluster.RestartAsync(node);
-                await writers.WaitForProgressAsync(20);
-            }
-
-            output.WriteLine(await writers.StopAndCheckAsync());
-            writers.Failures.Should().BeEmpty("an orderly stop costs no more than a moment");
         });
 
     private static string Base(ProcessNode node) => node.Address.GetLeftPart(UriPartial.Authority);

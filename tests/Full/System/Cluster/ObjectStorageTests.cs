@@ -24,6 +24,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
     public async ValueTask DisposeAsync() => await _server.DisposeAsync();
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Backup_is_made_after_a_kill_during_its_upload_and_can_be_restored()
     {
         await using var cluster = ProcessCluster.Create(
@@ -197,6 +198,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task New_cluster_starts_from_a_pruned_bucket_after_a_kill_during_the_download()
     {
         string[] options = ["--backup-to", "s3://bucket/b", "--backup-keep", "1", "--archive", "s3://bucket/b", "--archive-every", "1s"];
@@ -229,6 +231,7 @@ public sealed class ObjectStorageTests : IAsyncLifetime
 
     /// <summary><see cref="DocumentedCommandTests"/> runs the other commands of this document.</summary>
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Documented_commands_with_nodes_and_buckets_work()
     {
         string[] options = ["--backup-to", "s3://bucket/backups", "--archive", "s3://bucket/log", "--archive-every", "1s"];

@@ -13,7 +13,7 @@ public sealed class OutdatedNodeTests
     /// the others'.</param>
     [Theory]
     [InlineData(0)]
-    [InlineData(6)]
+    [InlineData(6, Traits = ["Suite", "large"])]
     public async Task Node_with_entries_missing_from_the_majority_does_not_join_or_stop_others(int elections)
     {
         await using var cluster = await ProcessCluster.StartAsync();

@@ -12,6 +12,7 @@ public sealed class PlatformTests
     private static readonly TestSystem[] _windows = [TestSystem.Windows, TestSystem.Windows, TestSystem.Windows];
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Nodes_survive_a_kill_and_catch_up_from_a_snapshot()
     {
         await using var cluster = await ProcessCluster.StartOnAsync(_windows, ["--log-tail", "30"]);
@@ -34,6 +35,7 @@ public sealed class PlatformTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Databases_are_backed_up_restored_and_dropped_while_they_are_read()
     {
         await using var cluster = await ProcessCluster.StartOnAsync(_windows);
@@ -64,6 +66,7 @@ public sealed class PlatformTests
 
     /// <summary>Wine 8 has no TLS server, and cannot import private keys.</summary>
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Nodes_and_tools_use_TLS()
     {
         // Wine 8 rejects one in 128 valid ECDSA signatures (findings/wine-rejects-short-ecdsa-signatures.sh).
@@ -82,6 +85,7 @@ public sealed class PlatformTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task One_command_runs_a_cluster()
     {
         await using var folder = ProcessCluster.CreateEmpty();
@@ -113,6 +117,7 @@ public sealed class PlatformTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Different_systems_compute_the_same_values()
     {
         string[] expressions =
@@ -152,6 +157,7 @@ public sealed class PlatformTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_node_moves_to_another_system_with_its_files()
     {
         await using var cluster = await ProcessCluster.StartOnAsync([TestSystem.Host]);

@@ -19,7 +19,7 @@ public sealed class ProxyTests
 
     [Theory]
     [InlineData("nginx")]
-    [InlineData("haproxy")]
+    [InlineData("haproxy", Traits = ["Suite", "large"])]
     public async Task Console_feed_imports_and_calls_pass_the_proxy(string program)
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--max-body", "4000000");
@@ -47,7 +47,7 @@ public sealed class ProxyTests
     }
 
     [Theory]
-    [InlineData("nginx")]
+    [InlineData("nginx", Traits = ["Suite", "large"])]
     [InlineData("haproxy")]
     public async Task Readers_and_writers_leave_a_node_that_is_cut_off(string program)
     {

@@ -50,6 +50,7 @@ public sealed class ReadReplicaTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Leased_reads_go_to_the_leader_although_a_read_replica_is_on_the_machine_of_the_client()
     {
         await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);

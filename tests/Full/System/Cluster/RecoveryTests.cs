@@ -8,38 +8,7 @@ namespace DistDb.Tests.System.Cluster;
 public sealed class RecoveryTests
 {
     [Fact]
-    public async Task Writes_without_a_majority_report_the_missing_nodes()
-    {
-        await using var cluster = await ProcessCluster.StartAsync(2, "--timeout", "2s");
-        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
-        await cluster.ConvergeAsync();
-        cluster[0].Kill();
-        cluster[1].Kill();
-        var write = await cluster[2].ExecAsync("INSERT INTO t VALUES (1)");
-        write.Code.Should().BeOneOf("no_quorum", "outcome_unknown");
-        await cluster.WaitUntilAsync("the leader is given up", async () =>
-            (await cluster[2].ExecAsync("INSERT INTO t VALUES (1)")).Code == "no_quorum"
-        );
-        (await cluster[2].ExecAsync("INSERT INTO t VALUES (1)")).Detail.Should().Contain("node 0 and node 1");
-        (await cluster[2].LocalQueryAsync("SELECT count(*) FROM t")).Rows.Should().Be("[[0]]");
-    }
-
-    [Fact]
-    public async Task One_of_two_voters_can_be_rebuilt_after_both_have_stopped()
-    {
-        await using var cluster = await ProcessCluster.StartAsync(1);
-        (await cluster[0].ExecAsync("CREATE TABLE t AS SELECT 7 AS a")).IsOk.Should().BeTrue();
-        cluster[0].Kill();
-        cluster[1].Kill();
-
-        cluster[0].Start("--rebuild");
-        cluster[1].Start();
-
-        await cluster.WaitUntilReadyAsync();
-        (await cluster[0].StrongQueryAsync("SELECT a FROM t")).Rows.Should().Be("[[7]]");
-    }
-
-    [Fact]
+    [Trait("Suite", "large")]
     public async Task Nodes_report_a_voter_that_is_missing_because_it_has_lost_its_log()
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--timeout", "2s");

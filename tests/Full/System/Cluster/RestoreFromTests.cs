@@ -118,6 +118,7 @@ public sealed class RestoreFromTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Time_between_the_last_write_and_an_orderly_stop_is_restored()
     {
         string time;
@@ -136,6 +137,7 @@ public sealed class RestoreFromTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Cluster_is_not_ready_until_there_is_a_good_backup()
     {
         await (await StartOldAsync()).DisposeAsync();
@@ -172,6 +174,7 @@ public sealed class RestoreFromTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Database_that_fails_does_not_stop_the_restore_of_the_others()
     {
         await using (var old = await StartOldAsync())

@@ -14,13 +14,28 @@ public sealed partial class RunbookTests : IAsyncDisposable
         .Skip(1)
         .ToDictionary(section => section[..section.IndexOf('\n', StringComparison.Ordinal)]);
 
+    /// <summary>Names the omitted sections instead of the others, so that a new section is staged in both forms.</summary>
+    private static readonly string[] _onlyInLargeForm =
+    [
+        "A node is down",
+        "No majority",
+        "The master is down",
+        "An application hangs at startup",
+        "A database file is damaged",
+        "No node has a good file",
+        "The log is damaged",
+        "Logs conflict",
+        "All nodes are lost",
+        "The admin token is lost",
+    ];
+
     private readonly CancellationTokenSource _ended = new();
     private ProcessCluster _cluster = null!;
     private SmallDisk? _disk;
     private Task _background = Task.CompletedTask;
     private string _activity = ExampleActivity;
 
-    public static TheoryData<string> Failures => [.. _sections.Keys];
+    public static TheoryData<string> Failures => [.. _sections.Keys.Except(TestSize.Of<string[]>(small: _onlyInLargeForm, large: []))];
 
     public async ValueTask DisposeAsync()
     {

@@ -5,6 +5,7 @@ using DistDb.Tests.Support.Sql;
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>No schema may crash a node, neither immediately nor at the next start.</summary>
+[Trait("Suite", "large")]
 public sealed class SchemaLimitTests
 {
     /// <summary>Seeds for schemas with wide tables, or many indexes or triggers.</summary>

@@ -28,6 +28,7 @@ public sealed class SlowLinkTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Suite", "large")]
     public async Task A_slow_large_write_does_not_depose_the_leader(bool isForwarded)
     {
         await using var cluster = StartBehindProxies();

@@ -10,6 +10,7 @@ namespace DistDb.Tests.System.Cluster;
 public sealed class SmallDiskTests
 {
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Node_whose_databases_are_on_a_full_disk_of_their_own_waits_and_later_catches_up()
     {
         await using var cluster = ProcessCluster.Create(2, _ => ["--host", "127.0.0.1"]);
@@ -53,6 +54,7 @@ public sealed class SmallDiskTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
+    [Trait("Suite", "large")]
     public async Task Temporary_tables_leave_room_for_a_backup_and_a_restore(int tenantCount)
     {
         await using var cluster = ProcessCluster.Create(0, _ => ["--host", "127.0.0.1", "--transaction-idle", "60s"]);
@@ -135,6 +137,7 @@ public sealed class SmallDiskTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Suite", "large")]
     public async Task The_journal_of_savepoints_is_limited_and_deleted_by_a_rollback(bool isInterrupted)
     {
         string[] options = ["--host", "127.0.0.1", "--max-database", "6000000", "--transaction-idle", "60s"];

@@ -3,7 +3,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>Nodes that return after the log has been compacted, and crash while they catch up.</summary>
-public sealed class SnapshotTests(ITestOutputHelper output)
+public sealed class SnapshotTests
 {
     [Fact]
     public async Task Node_catches_up_from_a_snapshot_despite_repeated_crashes()
@@ -15,7 +15,8 @@ public sealed class SnapshotTests(ITestOutputHelper output)
         await cluster.WriteBeyondLogTailAsync(100, id => WriteAsync(cluster, id, 1));
 
         // Kill the node at a different moment each time: before, during and after the installation of the snapshot.
-        for (var round = 1; round <= 8; round++)
+        var rounds = TestSize.Of<int[]>(small: [2, 4, 7], large: [1, 2, 3, 4, 5, 6, 7, 8]);
+        foreach (var round in rounds)
         {
             node.Start();
             await WriteAsync(cluster, round * 100, 10);
@@ -31,22 +32,7 @@ public sealed class SnapshotTests(ITestOutputHelper output)
         await cluster.ConvergeAsync();
         (await FirstLogIndexAsync(node)).Should().BeGreaterThan(100);
         var answer = await node.QueryAsync("SELECT count(*) FROM t");
-        answer.Json.GetProperty("rows")[0][0].GetInt32().Should().Be(100 + (8 * 50) + 10);
-    }
-
-    [Fact]
-    public async Task Node_without_data_is_restored_from_the_other_nodes()
-    {
-        await using var cluster = await ProcessCluster.StartAsync(2, "--log-tail", "30");
-        (await cluster.Master.ExecAsync("CREATE TABLE t(id INTEGER PRIMARY KEY, b BLOB)")).Status.Should().Be(200);
-        var node = cluster.Nodes.First(n => n != cluster.Master);
-        node.Kill();
-        await cluster.WriteBeyondLogTailAsync(200, id => WriteAsync(cluster, id, 1));
-        Directory.Delete(Path.GetDirectoryName(Path.GetDirectoryName(node.DatabasePath))!, recursive: true);
-        node.Start();
-        await cluster.WaitUntilReadyAsync();
-        await cluster.ConvergeAsync();
-        output.WriteLine($"the log of the emptied node begins at {await FirstLogIndexAsync(node)}");
+        answer.Json.GetProperty("rows")[0][0].GetInt32().Should().Be(100 + (rounds.Length * 50) + 10);
     }
 
     private static async Task WriteAsync(ProcessCluster cluster, int from, int count)

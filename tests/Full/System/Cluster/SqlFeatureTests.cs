@@ -14,6 +14,7 @@ public sealed class SqlFeatureTests
     private const int AtOnce = 8;
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task SQL_features_work_in_a_cluster()
     {
         await using var cluster = await ProcessCluster.StartOnAsync(TestSystem.Mixed, ["--timeout", "50s"]);

@@ -88,6 +88,7 @@ public sealed class StatefulSetTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Nodes_stay_members_at_other_stops()
     {
         await ShouldStayAsync(4, """{"spec":{"replicas":5}}""");
@@ -111,6 +112,7 @@ public sealed class StatefulSetTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Node_that_was_removed_while_it_was_down_joins_after_one_restart()
     {
         var node = _cluster[4];
@@ -126,6 +128,7 @@ public sealed class StatefulSetTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Removed_initial_node_keeps_its_files_so_that_it_cannot_form_another_cluster()
     {
         var node = _cluster[2];

@@ -44,6 +44,7 @@ public sealed class StructuredTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Insert_split_into_many_statements_is_atomic()
     {
         await using var cluster = await ProcessCluster.StartAsync();

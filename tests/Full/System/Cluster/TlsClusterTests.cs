@@ -84,6 +84,7 @@ public sealed class TlsClusterTests(TlsClusterTests.TlsCluster shared) : IClassF
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Documented_certificates_work()
     {
         var commands = Markdown
@@ -239,6 +240,7 @@ public sealed class TlsClusterTests(TlsClusterTests.TlsCluster shared) : IClassF
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Cluster_can_switch_to_TLS_node_by_node()
     {
         using var authority = new TestAuthority();

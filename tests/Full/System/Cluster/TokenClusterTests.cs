@@ -44,6 +44,7 @@ public sealed class TokenClusterTests
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Tokens_survive_restarts_and_are_part_of_snapshots()
     {
         await using var cluster = await StartAsync(_ => Initial, "--log-tail", "30");

@@ -16,11 +16,12 @@ public sealed partial class TutorialTests : IDisposable
 
     [Theory]
     [InlineData("first-cluster")]
-    [InlineData("existing-application")]
-    [InlineData("new-application")]
+    [InlineData("existing-application", Traits = ["Suite", "large"])]
+    [InlineData("new-application", Traits = ["Suite", "large"])]
     public Task Tutorial_works_as_written(string name) => FollowAsync(Repository.Read($"docs/tutorials/{name}.md"));
 
     [Fact]
+    [Trait("Suite", "large")]
     public Task The_application_in_the_README_survives_a_killed_node() =>
         FollowAsync(Repository.Read("README.md").Split("\n## ").Single(part => part.StartsWith("Kill a node", StringComparison.Ordinal)));
 

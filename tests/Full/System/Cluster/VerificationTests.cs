@@ -22,6 +22,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Damaged_files_are_detected_reported_and_repaired()
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--log-tail", "20");
@@ -102,6 +103,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Leader_with_a_damaged_file_is_repaired_from_the_other_nodes()
     {
         await using var cluster = await ProcessCluster.StartAsync();

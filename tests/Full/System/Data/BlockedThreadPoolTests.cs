@@ -29,6 +29,7 @@ public sealed class BlockedThreadPoolTests : IDisposable
     }
 
     [Theory]
+    [Trait("Suite", "large")]
     [InlineData(1)]
     [InlineData(3)]
     public Task Blocking_calls_to_an_embedded_node_do_not_need_the_thread_pool(int nodeCount) =>

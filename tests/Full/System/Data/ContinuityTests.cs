@@ -20,16 +20,16 @@ public sealed class ContinuityTests(ITestOutputHelper output)
 {
     private const int CallerCount = 8;
 
-    private static readonly int _roundCount = TestSize.Of(small: 1, large: 20);
+    private static readonly int _roundCount = TestSize.Of(small: 1, large: 2, longest: 20);
 
     // Whether each save has taken effect, as far as its caller was told.
     private readonly ConcurrentDictionary<long, bool?> _saves = [];
     private long _lastNumber;
 
     [Theory]
-    [InlineData(false, 1)]
-    [InlineData(true, 1)]
-    [InlineData(false, 3)]
+    [InlineData(false, 1, Traits = ["Suite", "large"])]
+    [InlineData(true, 1, Traits = ["Suite", "large"])]
+    [InlineData(false, 3, Traits = ["Suite", "large"])]
     [InlineData(true, 3)]
     public async Task An_application_does_not_notice_restarts_and_new_leaders(bool usesBridge, int instanceCount)
     {
@@ -97,6 +97,7 @@ public sealed class ContinuityTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Metrics_show_delegated_locks_and_resumed_transactions()
     {
         await using var cluster = await ProcessCluster.StartAsync(2);

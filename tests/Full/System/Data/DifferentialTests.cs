@@ -72,7 +72,7 @@ public sealed class DifferentialTests(SharedCluster shared) : IClassFixture<Shar
             + "DROP TABLE copy; RELEASE t",
     ];
 
-    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 2, large: 6)];
+    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 1, large: 6)];
 
     [Theory]
     [MemberData(nameof(Seeds))]

@@ -107,9 +107,10 @@ public sealed class FailoverTests
 
     /// <summary>A node may stop between the headers and the body of a response.</summary>
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Client_fails_over_when_a_node_stops_within_a_response()
     {
-        await using var cluster = await ProcessCluster.StartAsync();
+        await using var cluster = await ProcessCluster.StartAsync(0);
         var leader = await cluster.FindLeaderAsync();
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();

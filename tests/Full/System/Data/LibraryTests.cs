@@ -199,6 +199,7 @@ public sealed class LibraryTests(SharedCluster shared) : IClassFixture<SharedClu
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task OpenIddict_stores_redeems_and_prunes_tokens()
     {
         using var pair = await OpenAsync("openiddict");

@@ -38,12 +38,12 @@ public sealed class RetryAfterFailureTests(SharedNode shared) : IClassFixture<Sh
 
     [Theory]
     [InlineData("Dapper", false)]
-    [InlineData("Dapper", true)]
-    [InlineData("EF Core", false)]
+    [InlineData("Dapper", true, Traits = ["Suite", "large"])]
+    [InlineData("EF Core", false, Traits = ["Suite", "large"])]
     [InlineData("EF Core", true)]
-    [InlineData("linq2db", false)]
-    [InlineData("linq2db", true)]
-    [InlineData("NHibernate", false)]
+    [InlineData("linq2db", false, Traits = ["Suite", "large"])]
+    [InlineData("linq2db", true, Traits = ["Suite", "large"])]
+    [InlineData("NHibernate", false, Traits = ["Suite", "large"])]
     public void Transaction_can_be_run_again_on_the_same_objects(string name, bool usesBridge)
     {
         using var source = _transport.CreateSource(_file.ConnectionString);

@@ -56,6 +56,7 @@ public sealed class SchemaWithoutEffectTests(GuardedCluster guarded) : IClassFix
         });
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Applications_start_while_the_master_is_down()
     {
         await using var cluster = await ProcessCluster.StartAsync(2, "--slow-elections");

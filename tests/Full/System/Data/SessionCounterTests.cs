@@ -124,6 +124,7 @@ public sealed class SessionCounterTests(SharedCluster shared) : IClassFixture<Sh
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Values_survive_a_lost_response_and_a_failover()
     {
         await using var cluster = await ProcessCluster.StartAsync();

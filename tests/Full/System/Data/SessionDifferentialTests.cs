@@ -7,7 +7,7 @@ namespace DistDb.Tests.System.Data;
 /// <summary>All clients with a session give the same answers as SQLite to statements about transactions and settings.</summary>
 public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixture<SharedCluster>
 {
-    private const int StatementCount = 500;
+    private static readonly int _statementCount = TestSize.Of(small: 200, large: 500);
 
     private static readonly string[] _schema =
     [
@@ -79,7 +79,7 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
 
     public static TheoryData<string> Kinds => [.. SessionClient.Kinds];
 
-    public static MatrixTheoryData<string, int> KindsAndSeeds => new(SessionClient.Kinds, TestSize.Seeds(small: 2, large: 20));
+    public static MatrixTheoryData<string, int> KindsAndSeeds => new(SessionClient.Kinds, TestSize.Seeds(small: 1, large: 20));
 
     [Theory]
     [MemberData(nameof(Kinds))]
@@ -115,7 +115,7 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
     {
         var random = new Random(seed);
         return CompareAsync(kind, $"script_{kind}_{seed}", isAutocommit =>
-            Enumerable.Range(0, StatementCount).Select(_ => Draw(isAutocommit()))
+            Enumerable.Range(0, _statementCount).Select(_ => Draw(isAutocommit()))
         );
 
         // Within a transaction, PRAGMA foreign_keys = OFF has an effect here and none in SQLite (docs/sql.md).
@@ -155,6 +155,7 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Transaction_at_the_prompt_survives_a_pause_and_blocks_no_other_client()
     {
         await using var cluster = await ProcessCluster.StartAsync(1, "--transaction-idle", "4s", "--transaction-timeout", "4s");
@@ -173,6 +174,7 @@ public sealed class SessionDifferentialTests(SharedCluster shared) : IClassFixtu
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Script_sees_its_own_transaction_and_reports_the_line_of_an_error()
     {
         await using var other = await SessionClient.OpenAsync("provider", shared.Cluster, "scripts");

@@ -34,7 +34,7 @@ public sealed class SharedConnectionTests(SharedNode shared) : IClassFixture<Sha
                     {
                         await using var connection = await source.OpenConnectionAsync();
                         var random = new Random(caller);
-                        for (var id = caller * 100; id < (caller * 100) + 20; id++)
+                        for (var id = caller * 100; id < (caller * 100) + TestSize.Of(small: 4, large: 20); id++)
                         {
                             // Around the size of a frame, and of the first rows of a result.
                             var value = new byte[

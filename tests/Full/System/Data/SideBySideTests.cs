@@ -9,7 +9,7 @@ namespace DistDb.Tests.System.Data;
 /// <summary>
 /// Runs the same calls with Microsoft.Data.Sqlite on a file and with this provider on a cluster. Values and types must be identical.
 /// </summary>
-public sealed class SideBySideTests(SharedCluster shared) : IClassFixture<SharedCluster>
+public sealed class SideBySideTests(SharedNode shared) : IClassFixture<SharedNode>
 {
     private const string Everything =
         "CREATE TABLE everything (id INTEGER PRIMARY KEY, i INT, t TEXT, r REAL, b BLOB, n NUMERIC, v VARCHAR(20), "

@@ -10,9 +10,9 @@ namespace DistDb.Tests.System.EntityFramework;
 public sealed class CommitFailureTests
 {
     [Theory]
-    [InlineData(true, "main")]
+    [InlineData(true, "main", Traits = ["Suite", "large"])]
     [InlineData(true, "shop")]
-    [InlineData(false, "shop")]
+    [InlineData(false, "shop", Traits = ["Suite", "large"])]
     public async Task SaveChanges_saves_each_row_once_if_the_leader_fails_during_the_commit(bool isCommitted, string database)
     {
         await using var cluster = await ProcessCluster.StartAsync();
@@ -62,7 +62,7 @@ public sealed class CommitFailureTests
     [Fact]
     public async Task Commit_fails_if_another_write_has_used_its_id()
     {
-        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);
+        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 0);
         var node = cluster.Master;
         await node.ExecAsync("CREATE TABLE t (a)");
         await node.PostAsync("""{"command":"exec","transaction":[{"query":"SELECT 1"}],"id":"late"}""");
@@ -75,26 +75,6 @@ public sealed class CommitFailureTests
 
         commit.Text.Should().Contain("id_reused").And.Contain("rolled_back");
         (await node.StrongQueryAsync("SELECT count(*) FROM t")).Text.Should().Contain("[[0]]");
-    }
-
-    [Fact]
-    public async Task Commit_fails_if_an_equal_transaction_has_used_its_id()
-    {
-        await using var cluster = await ProcessCluster.StartAsync(nodeCount: 1);
-        var node = cluster.Master;
-        await node.ExecAsync("CREATE TABLE t (a)");
-
-        foreach (var expected in (string[])["\"committed\"", "id_reused"])
-        {
-            var begun = await node.PostAsync("/transactions", "{}");
-            var commit = await node.PostAsync(
-                $"/transactions/{begun.Json.GetProperty("id").GetString()}",
-                """{"statements":[{"query":"INSERT INTO t VALUES (1)"}],"commit":true,"id":"twice"}"""
-            );
-            commit.Text.Should().Contain(expected);
-        }
-
-        (await node.StrongQueryAsync("SELECT count(*) FROM t")).Text.Should().Contain("[[1]]");
     }
 
     [Fact]

@@ -168,7 +168,7 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
 
     [Theory]
     [InlineData(null, 1)]
-    [InlineData(50, 9)]
+    [InlineData(50, 9, Traits = ["Suite", "large"])]
     public async Task Many_rows_are_saved_with_few_requests(int? batchSize, int requests)
     {
         (await CreateAsync($"batches{batchSize}")).Dispose();
@@ -365,6 +365,7 @@ public sealed class EntityFrameworkTests(SharedCluster shared) : IClassFixture<S
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Lost_transaction_is_repeated_after_a_failover_and_applied_once()
     {
         await using var cluster = await ProcessCluster.StartAsync();

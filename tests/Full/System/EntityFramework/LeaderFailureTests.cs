@@ -7,6 +7,7 @@ namespace DistDb.Tests.System.EntityFramework;
 public sealed class LeaderFailureTests
 {
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Migration_is_repeated_if_the_leader_fails_during_a_table_rebuild()
     {
         await using var cluster = await ProcessCluster.StartAsync();
@@ -35,7 +36,7 @@ public sealed class LeaderFailureTests
     }
 
     [Theory]
-    [InlineData(AutoTransactionBehavior.WhenNeeded)]
+    [InlineData(AutoTransactionBehavior.WhenNeeded, Traits = ["Suite", "large"])]
     [InlineData(AutoTransactionBehavior.Always)]
     public async Task SaveChanges_saves_each_row_once_if_the_leader_fails(AutoTransactionBehavior behavior)
     {

@@ -13,7 +13,7 @@ public sealed class SingleRequestTests(SharedNode shared) : IClassFixture<Shared
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Suite", "large"])]
     public async Task Graphs_updates_and_deletes_are_one_request(bool isAsync)
     {
         await using var ours = await CreateAsync($"graph_{isAsync}");

@@ -12,7 +12,8 @@ public sealed class FuzzTests(ITestOutputHelper output)
     [Fact]
     public async Task Random_and_malformed_requests_receive_valid_responses()
     {
-        var report = await FuzzRun.RunAsync(new() { Count = 4000, Seed = TestSize.Seed }, output.WriteLine);
+        var count = TestSize.Of(small: 2000, large: 4000);
+        var report = await FuzzRun.RunAsync(new() { Count = count, Seed = TestSize.Seed }, output.WriteLine);
         output.WriteLine(report.ToString());
         report.IsClean.Should().BeTrue(report.ToString());
         report
@@ -24,6 +25,7 @@ public sealed class FuzzTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public void Requests_are_determined_by_seed_and_position()
     {
         for (var i = 0; i < 200; i++)

@@ -9,6 +9,7 @@ namespace DistDb.Tests.System.Harness;
 public sealed class OverloadTests(ITestOutputHelper output)
 {
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Full_queues_reject_writes_without_losing_acknowledged_ones()
     {
         var report = await RunAsync(
@@ -23,6 +24,7 @@ public sealed class OverloadTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Large_request_bodies_do_not_exhaust_memory()
     {
         const long MemoryBytesMax = 640 << 20;

@@ -5,10 +5,10 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Harness;
 
 /// <summary>A short run with all types of faults. <c>tests/run.sh soak</c> runs longer ones.</summary>
+[Trait("Suite", "large")]
 public sealed class SoakTests(ITestOutputHelper output)
 {
     [Theory]
-    [Trait("Suite", "large")]
     [InlineData(SoakSabotage.LocalReads, FindingKind.NotLinearizable)]
     [InlineData(SoakSabotage.RetriesWithoutId, FindingKind.NotLinearizable, FindingKind.Doubled)]
     [InlineData(SoakSabotage.InventedWrites, FindingKind.NotLinearizable, FindingKind.Lost, FindingKind.LocalRead)]

@@ -64,7 +64,7 @@ public sealed class EmbeddedNodeTests : IDisposable
         async Task RepeatAsync()
         {
             await using var connection = await OpenAsync(app);
-            for (var i = 0; i < 500; i++)
+            for (var i = 0; i < TestSize.Of(small: 50, large: 500); i++)
             {
                 await using var transaction = await connection.BeginTransactionAsync();
                 (await ReadAsync(connection, "SELECT 1")).Should().Be(1L);

@@ -16,6 +16,7 @@ public sealed class EmbeddedStartTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task The_start_of_the_node_does_not_count_for_the_timeout_of_a_connection()
     {
         using var app = _folder.Build(services: services => services.AddLogging(log => log.AddProvider(new SlowStart())));

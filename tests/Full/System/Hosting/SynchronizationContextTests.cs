@@ -33,6 +33,7 @@ public sealed class SynchronizationContextTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task The_node_never_continues_on_the_scheduler_of_its_application()
     {
         // It runs one task at a time, so a continuation would wait for the task that waits for it.

@@ -4,6 +4,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Hosting;
 
 /// <summary>Runs <c>samples/till</c>, which the solution builds.</summary>
+[Trait("Suite", "large")]
 public sealed class TillSampleTests : IDisposable
 {
     private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(2);

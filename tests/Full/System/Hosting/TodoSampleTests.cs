@@ -5,6 +5,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Hosting;
 
 /// <summary>Runs the commands of <c>docs/three-instances.md</c> with <c>samples/todo</c>, while a user adds and reads items.</summary>
+[Trait("Suite", "large")]
 public sealed class TodoSampleTests : IDisposable
 {
     private const string KillAtExit = "trap 'kill -9 $(jobs -p) 2>/dev/null || true; wait' EXIT";

@@ -15,6 +15,9 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
 {
     public static TheoryData<string> Steps => ["fence", "download", "upload", "commit", "activate", "delete"];
 
+    /// <summary>The small form has only the step after which neither cluster accepts writes, and the move cannot be undone.</summary>
+    public static TheoryData<string> CrashSteps => TestSize.Of<TheoryData<string>>(small: ["commit"], large: Steps);
+
     private ProcessCluster Source => pair.Source;
 
     private ProcessCluster Target => pair.Target;
@@ -33,7 +36,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Theory]
-    [MemberData(nameof(Steps))]
+    [MemberData(nameof(CrashSteps))]
     public async Task Same_command_completes_the_move_after_the_tool_and_both_masters_were_killed(string step)
     {
         var database = $"killed_{step}";
@@ -86,6 +89,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Theory]
+    [Trait("Suite", "large")]
     [MemberData(nameof(Steps))]
     public async Task Second_run_overtakes_the_first_at_any_step(string step)
     {
@@ -106,7 +110,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Theory]
-    [InlineData("upload")]
+    [InlineData("upload", Traits = ["Suite", "large"])]
     [InlineData("commit")]
     public async Task Only_one_of_two_targets_gets_the_database(string step)
     {
@@ -382,6 +386,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Odd_content_arrives_unchanged()
     {
         var scripts = OddContent.Scripts.Where(script => !script.Key.EndsWith("of an extension", StringComparison.Ordinal));
@@ -403,6 +408,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Archive_of_the_target_restores_the_database_from_a_backup_before_its_arrival()
     {
         var archive = Path.Combine(Source.Folder, "archive");

@@ -3,6 +3,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Moves;
 
 /// <summary>Runs the commands of <c>docs/tenants.md</c> with <c>samples/tenants</c>. The suite <c>kubernetes</c> adds faults.</summary>
+[Trait("Suite", "large")]
 public sealed class TenantsSampleTests
 {
     [Fact]

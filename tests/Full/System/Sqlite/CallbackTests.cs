@@ -7,12 +7,12 @@ using static SQLitePCL.raw;
 namespace DistDb.Tests.System.Sqlite;
 
 /// <summary>No function, collation or hook of an application is ignored: a statement that needs one fails, and the others work.</summary>
-public sealed class CallbackTests : IClassFixture<SharedCluster>, IDisposable
+public sealed class CallbackTests : IClassFixture<SharedNode>, IDisposable
 {
     private readonly ReplicatedFile _file;
     private readonly SqliteConnection _connection;
 
-    public CallbackTests(SharedCluster shared)
+    public CallbackTests(SharedNode shared)
     {
         _connection = (_file = new(shared.Cluster.Nodes)).Open();
         _connection.Execute("CREATE TABLE t (a, upper); INSERT INTO t VALUES ('x', 'upper(')");

@@ -11,6 +11,7 @@ namespace DistDb.Tests.System.Sqlite;
 public sealed class ConcurrentProgramTests(SharedCluster shared) : IClassFixture<SharedCluster>, IDisposable
 {
     private const int Count = 2 * ConcurrentProgram.ThreadCount * ConcurrentProgram.RoundCount;
+    private const int InvoiceCount = Count - (Count / ConcurrentProgram.RollbackInterval);
 
     private const string Invariants = """
         SELECT format(
@@ -26,27 +27,34 @@ public sealed class ConcurrentProgramTests(SharedCluster shared) : IClassFixture
         WITH RECURSIVE n(id) AS (VALUES (1) UNION ALL SELECT id + 1 FROM n WHERE id < {Count}) INSERT INTO jobs (id) SELECT id FROM n
         """;
 
+    private static readonly string _expected =
+        $"counter {Count}; {InvoiceCount} invoices with {InvoiceCount} numbers up to {InvoiceCount}; {Count} jobs have run once";
+
     private static readonly string _program = $"dotnet '{typeof(Program).Assembly.Location}' concurrent";
 
     private readonly string _directory = Directory.CreateTempSubdirectory("distdb-concurrent-").FullName;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
+    /// <summary>Checks the program and the expected values, not DistDb.</summary>
+    [Fact]
+    [Trait("Suite", "large")]
+    public async Task A_file_keeps_the_invariants()
+    {
+        ReplicatedFile.Run($"{_directory}/plain.db", $"PRAGMA journal_mode = WAL; {_schema}");
+
+        await RunAsync(OnFile("plain.db"), OnFile("plain.db"));
+
+        $"{ReplicatedFile.Run($"{_directory}/plain.db", Invariants)}".Should().Be(_expected);
+    }
+
     [Fact]
     public async Task Bridge_and_provider_keep_the_invariants_that_a_file_keeps()
     {
-        const int Invoices = Count - (Count / ConcurrentProgram.RollbackInterval);
-        ReplicatedFile.Run($"{_directory}/plain.db", $"PRAGMA journal_mode = WAL; {_schema}");
-        await RunAsync(OnFile("plain.db"), OnFile("plain.db"));
-        var onFile = $"{ReplicatedFile.Run($"{_directory}/plain.db", Invariants)}";
-
         var throughBridge = await RunOnClusterAsync("bridge", Bridge(node: 0), Bridge(node: 1));
         var throughProvider = await RunOnClusterAsync("provider", Provider(writeNode: 0, readNode: 2), Provider(writeNode: 1, readNode: 0));
 
-        onFile.Should().Be($"counter {Count}; {Invoices} invoices with {Invoices} numbers up to {Invoices}; {Count} jobs have run once");
-        new[] { throughBridge, throughProvider }.Should().Equal(onFile, onFile);
-
-        static string OnFile(string name) => $"{_program} 'Data Source={name}' 'Data Source={name}'";
+        new[] { throughBridge, throughProvider }.Should().Equal(_expected, _expected);
 
         string Bridge(int node) =>
             $"distdb run --url {shared.Cluster[node].Address} --file ./{node}.db --database bridge -- {OnFile($"{node}.db")}";
@@ -54,6 +62,8 @@ public sealed class ConcurrentProgramTests(SharedCluster shared) : IClassFixture
         string Provider(int writeNode, int readNode) =>
             $"{_program} '{ConnectionString(writeNode, "provider")}' '{ConnectionString(readNode, "provider")}'";
     }
+
+    private static string OnFile(string name) => $"{_program} 'Data Source={name}' 'Data Source={name}'";
 
     private string ConnectionString(int node, string database) => $"Servers={shared.Cluster[node].Address};Database={database}";
 

@@ -168,7 +168,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
 
     [Theory]
     [InlineData("PRAGMA journal_mode = WAL; SELECT * FROM t")]
-    [InlineData("BEGIN IMMEDIATE")]
+    [InlineData("BEGIN IMMEDIATE", Traits = ["Suite", "large"])]
     public void File_that_another_program_uses_is_not_imported(string sql)
     {
         CreateFile();
@@ -236,8 +236,8 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
     [Theory]
     [InlineData("deleted")]
     [InlineData("emptied")]
-    [InlineData("copied back")]
-    [InlineData("replaced with the original")]
+    [InlineData("copied back", Traits = ["Suite", "large"])]
+    [InlineData("replaced with the original", Traits = ["Suite", "large"])]
     public void Statements_fail_after_the_marker_was(string change)
     {
         CreateFile();

@@ -154,7 +154,7 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
     }
 
     [Theory]
-    [InlineData("BEGIN IMMEDIATE")]
+    [InlineData("BEGIN IMMEDIATE", Traits = ["Suite", "large"])]
     [InlineData("BEGIN; SELECT count(*) FROM t; INSERT INTO t VALUES (1)")]
     public Task Write_lock_is_taken_when_SQLite_takes_it_and_other_writers_get_BUSY(string begin) =>
         shared.Cluster.WithinOneTermAsync(async _ => AssertWriteLock(await shared.Cluster.FindLeaderAsync(), begin));

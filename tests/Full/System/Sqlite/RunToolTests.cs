@@ -37,6 +37,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Documented_commands_give_a_database_its_foreign_keys_back()
     {
         const string Tables = "CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)";
@@ -73,6 +74,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Several_files_work_with_tokens_and_TLS_and_without_the_given_node()
     {
         using var authority = new TestAuthority();
@@ -212,6 +214,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task Plugin_that_can_be_unloaded_uses_the_cluster()
     {
         var output = await RunAsync(

@@ -129,7 +129,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    [InlineData(256)]
+    [InlineData(256, Traits = ["Suite", "large"])]
     public async Task A_changed_file_is_not_applied_to_new_databases_even_with_keep_going(int newCount)
     {
         await _shops.CreateAsync("b", "c");
@@ -286,6 +286,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
     }
 
     [Fact]
+    [Trait("Suite", "large")]
     public async Task A_file_that_is_too_large_for_one_request_is_still_one_transaction()
     {
         await _shops.CreateAsync("a");

@@ -21,12 +21,18 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("distdb-round-trip-");
 
-    public static TheoryData<string> Schemas => [.. RoundTripSchemas.All.Keys];
+    public static TheoryData<string> Schemas =>
+        [.. RoundTripSchemas.All.Keys.Where(name => TestSize.Of(small: name is not ("Chinook" or "the widest table"), large: true))];
 
     public static TheoryData<string> Features =>
-        [.. SqlFeatures.All.Where(feature => !feature.IsOfItsTime).Select(feature => feature.Name)];
+        [
+            .. SqlFeatures
+                .All.Where(feature => !feature.IsOfItsTime)
+                .Where((_, i) => i % TestSize.Of(small: 8, large: 1) == 0)
+                .Select(feature => feature.Name),
+        ];
 
-    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 3, large: 40)];
+    public static TheoryData<int> Seeds => [.. TestSize.Seeds(small: 1, large: 40)];
 
     public static TheoryData<int> ValueSeeds => [.. TestSize.Seeds(small: 1, large: 3)];
 
