@@ -1,4 +1,4 @@
-# Sourced by other scripts: finds required programs, and installs their Debian packages.
+# Sourced by other scripts: what all suites share. Above all, it finds required programs, and installs their Debian packages.
 
 # The exit code of a suite that this machine cannot run, as in Automake.
 cannot_run_status=77
@@ -14,6 +14,10 @@ full_test_programs=(sqlite3=sqlite3 curl=curl jq=jq openssl=openssl dnsmasq=dnsm
 cannot_run() { # reason
   echo "$1" >&2
   exit "$cannot_run_status"
+}
+
+format_duration() { # seconds
+  printf '%d:%02d' $(($1 / 60)) $(($1 % 60))
 }
 
 has() { # program...

@@ -1,7 +1,9 @@
-# Sourced by other scripts: runs named phases, and lists their results and durations when the script ends.
+# Sourced after need.sh: runs named phases, and lists their results and durations, and the slowest tests, when the script ends.
 # The script fails if any phase has failed, so it may continue after one with "|| true".
 
 phase_logs=$(mktemp -d)
+# "dotnet test" reads these, and then also writes the duration of each test into a file. The outermost script reports them.
+export VSTestLogger=trx VSTestResultsDirectory=${VSTestResultsDirectory:-$phase_logs}
 trap summarize_phases EXIT
 trap 'stop_children $$; exit 143' TERM
 
@@ -12,10 +14,6 @@ stop_children() { # pid
     stop_children "$child"
     kill "$child" 2>/dev/null || true
   done
-}
-
-format_duration() { # seconds
-  printf '%d:%02d' $(($1 / 60)) $(($1 % 60))
 }
 
 # Runs a command, and prints its name, its output and its duration. Returns its exit code.
@@ -38,12 +36,24 @@ phase() { # name command...
   return "$status"
 }
 
+# The tests of several classes run at once, so the sums are larger than the duration of their phase. They omit the start of shared clusters.
+print_slowest_classes() {
+  compgen -G "$phase_logs/*.trx" >/dev/null || return 0
+  echo "The slowest test classes, with the sum of their tests' durations:"
+  sed -nE 's/.*<UnitTestResult .* testName="DistDb\.Tests\.([^("]*)\.[^.("]*[("].* duration="([0-9:.]*)".*/\1:\2/p' "$phase_logs"/*.trx |
+    awk -F : '{ seconds[$1] += 3600 * $2 + 60 * $3 + $4; count[$1]++ }
+      END { for (class in seconds) printf "%7.1f s  %4d tests  %s\n", seconds[class], count[class], class }' |
+    sort -rn | sed -n 1,30p
+  echo
+}
+
 summarize_phases() {
   local status=$? result=ok
   wait
   if [[ -e $phase_logs/results ]]; then
     [[ ! -e $phase_logs/failures ]] || { cat "$phase_logs/failures"; status=1; }
     echo
+    print_slowest_classes
     cat "$phase_logs/results"
     ((status == 0)) || result=FAILED
     printf '%-6s %6s  total\n' "$result" "$(format_duration "$SECONDS")"
