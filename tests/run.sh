@@ -5,14 +5,15 @@
 #   --install                  install missing Debian packages, instead of printing the command for that
 #
 #   full [--filter TEXT]       the integration and system tests, or those whose names contain the text
-#   large [--filter TEXT]      all C# tests in their large form, with a new seed or DISTDB_TEST_SEED; a filter selects from "full"
+#   large [--longest] [--filter TEXT]
+#                              all C# tests in their large form, with a new seed or DISTDB_TEST_SEED; a filter selects from "full"
 #   simulate, simulate raft, soak, endurance, overload, fuzz, fuzz tenants
 #                              random search; each has --help
 #   mutations, coverage        whether the simulator finds deliberate bugs, and which lines it reaches
 #   libsql, orms, vectors, openapi, console, todo, efcore, applications, aspire, s3, nuget, install, upgrade,
 #   platforms, packages, systemd, docker, kubernetes
 #                              other programs, libraries and systems
-#   long [SUITE...]            all of these at their full length, which takes hours, or only the named ones
+#   release [SUITE...]         all of these on the current commit, or only the named ones
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/Support/need.sh
@@ -22,7 +23,6 @@ declare -A folders=(
   [todo]=console/todo [packages]=packages [upgrade]=upgrade [applications]=applications [vectors]=vectors [install]=install
   [orms]=orms [platforms]=platforms [systemd]=systemd [docker]=containers/docker [kubernetes]=containers/kubernetes
 )
-mapfile -t long_suites < <(printf '%s\n' large simulate mutations coverage soak endurance overload fuzz "${!folders[@]}" | sort)
 
 usage() {
   sed -nE '/^# Usage/,/^set /s/^# ?//p' tests/run.sh
@@ -33,10 +33,8 @@ wrong_usage() {
   exit 2
 }
 
-# Runs tests of tests/Full. A test whose program is missing is skipped, unless the script has installed the programs.
+# Runs tests of tests/Full. A test whose program is missing is skipped, unless $fails_skips is true.
 test_full() { # filter
-  local fails_skips=false
-  [[ -z ${INSTALL_PACKAGES:-} ]] || fails_skips=true
   need "${full_test_programs[@]}" || echo "Their tests cannot run."
   # Unlike "dotnet test", this also builds the console, which some of these tests load.
   dotnet build tests/Full --nologo -v quiet -clp:NoSummary || return
@@ -51,30 +49,9 @@ need_native() {
   NATIVE_DISTDB=$(packaging/native.sh --find)
 }
 
-run_long() { # suite...
-  local suite
-  for suite in "$@"; do
-    [[ " ${long_suites[*]} " == *" $suite "* ]] || wrong_usage
-  done
-  . tests/Support/phases.sh
-  export StrictBuild=true
-  need_native
-  for suite in "$@"; do
-    case $suite in
-      simulate)
-        # Seeds from 1,000,000 on also write log files, and are much slower.
-        phase "simulate" tests/run.sh simulate --from $((RANDOM * 2000)) --seeds 2000 || true
-        phase "simulate raft" tests/run.sh simulate raft --from $((RANDOM % 96 * 10000)) --seeds 50000 || true
-        phase "simulate raft with log files" tests/run.sh simulate raft --from $((1000000 + RANDOM * 1000)) --seeds 2000 || true
-        ;;
-      fuzz)
-        phase "fuzz" tests/run.sh fuzz || true
-        phase "fuzz tenants" tests/run.sh fuzz tenants || true
-        ;;
-      soak) phase "$suite" tests/run.sh soak 60 || true ;;
-      *) phase "$suite" tests/run.sh "$suite" || true ;;
-    esac
-  done
+need_mounts() {
+  unshare --mount mount -t tmpfs tmpfs /mnt 2>/dev/null ||
+    cannot_run "This suite mounts small disks, so it requires root, and permission to mount."
 }
 
 has dotnet || { echo "The tests require the .NET SDK 10 or newer; see https://dotnet.microsoft.com/download" >&2; exit 1; }
@@ -82,6 +59,8 @@ if [[ ${1:-} == --install ]]; then
   export INSTALL_PACKAGES=yes
   shift
 fi
+fails_skips=false
+[[ -z ${INSTALL_PACKAGES:-} ]] || fails_skips=true
 
 # The tests start hundreds of nodes for a few seconds each. Native nodes start ten times faster, but take minutes to build. So they are used
 # if they are up to date, and built only for long runs.
@@ -91,22 +70,33 @@ export NATIVE_DISTDB
 suite=${1:-none}
 shift || true
 case $suite in
-  full | large)
+  full)
     [[ $# == 0 || ($# == 2 && $1 == --filter) ]] || wrong_usage
     . tests/Support/phases.sh
     (($# > 0)) || need_native
-    if [[ $suite == full ]]; then
-      test_full "Suite!=large&Suite!=upgrade${2:+&($2)}"
-    else
-      full_test_programs+=(pg_ctl=postgresql)
-      export DISTDB_TEST_SEED=${DISTDB_TEST_SEED:-$((RANDOM << 15 | RANDOM))}
-      (($# > 0)) || phase "DISTDB_TEST_SEED=$DISTDB_TEST_SEED dotnet test" dotnet test || true
-      phase "DISTDB_TEST_SEED=$DISTDB_TEST_SEED integration and system tests" test_full "Suite!=upgrade${2:+&($2)}"
-    fi
+    test_full "Suite!=large&Suite!=upgrade${2:+&($2)}"
     ;;
-  simulate | soak | endurance | overload | fuzz) exec dotnet run --project tests/Full -- "$suite" "$@" ;;
+  large)
+    [[ ${1:-} != --longest ]] || { export LONGEST_TESTS=yes; shift; }
+    [[ $# == 0 || ($# == 2 && $1 == --filter) ]] || wrong_usage
+    full_test_programs+=(pg_ctl=postgresql)
+    export DISTDB_TEST_SEED=${DISTDB_TEST_SEED:-$((RANDOM << 15 | RANDOM))}
+    (($# > 0)) || { need_mounts; need "${full_test_programs[@]}"; fails_skips=true; }
+    . tests/Support/phases.sh
+    if (($# == 0)); then
+      need_native
+      # The suites "simulate" and "coverage" run those seeds.
+      phase "DISTDB_TEST_SEED=$DISTDB_TEST_SEED dotnet test" \
+        dotnet test --filter 'FullyQualifiedName!~.Simulator.SimulationTests.Random' || true
+    fi
+    phase "DISTDB_TEST_SEED=$DISTDB_TEST_SEED integration and system tests" test_full "Suite!=upgrade${2:+&($2)}"
+    ;;
+  simulate | soak | endurance | overload | fuzz)
+    [[ "$suite ${1:-}" != "fuzz tenants" ]] || need_mounts
+    exec dotnet run --project tests/Full -- "$suite" "$@"
+    ;;
   mutations | coverage) exec "tests/Simulator/$suite.sh" "$@" ;;
-  long) run_long "${@:-${long_suites[@]}}" ;;
+  release) exec tests/release.sh "$@" ;;
   -h | --help) usage ;;
   *)
     [[ -v folders[$suite] ]] || wrong_usage

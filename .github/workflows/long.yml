@@ -10,30 +10,16 @@ permissions:
   contents: read
 
 jobs:
-  suite:
-    strategy:
-      fail-fast: false
-      # Together, the suites would exceed the time limit of a job.
-      matrix:
-        suites:
-          - large
-          - simulate
-          - mutations
-          - coverage
-          - soak overload fuzz
-          - endurance
-          - libsql orms openapi console todo aspire s3 nuget upgrade
-          - efcore
-          - applications
-          - platforms packages
+  suites:
     uses: ./.github/workflows/debian.yml
     with:
-      command: tests/run.sh --install long ${{ matrix.suites }}
+      # The exit code 77 means that none has failed, but that this machine cannot run some of them.
+      command: tests/run.sh --install release || test $? = 77
 
   # These suites need cgroup v1, which GitHub's own machines lack. The variable CONTAINER_RUNNER names a machine that has it.
   containers:
     if: vars.CONTAINER_RUNNER != ''
     uses: ./.github/workflows/debian.yml
     with:
-      command: tests/run.sh --install long docker kubernetes
+      command: tests/run.sh --install release docker kubernetes
       runner: ${{ vars.CONTAINER_RUNNER }}

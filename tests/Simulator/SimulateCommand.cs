@@ -15,7 +15,7 @@ internal static class SimulateCommand
         var from = new Option<int>("--from") { Description = "The first of them" };
         var seed = new Option<int?>("--seed") { Description = "Run this one alone, and print its timeline" };
         var details = new Option<bool>("--details") { Description = "Also print every message and request of it" };
-        var stops = new Option<bool>("--until-failure") { Description = "Stop at the first seed that fails" };
+        var stops = new Option<bool>("--until-failure") { Description = "Stop at the first seed that fails, and run none twice" };
         var command = new RootCommand("Simulates clusters of real nodes with random clients and faults")
         {
             seeds,
@@ -84,7 +84,7 @@ internal static class SimulateCommand
                 failedCount++;
                 Console.WriteLine(result.DescribeFailure());
             }
-            else if (options.Seed % RepeatInterval == 0 && await FindDifferenceAsync(result) is { } difference)
+            else if (!stopsAtFailure && options.Seed % RepeatInterval == 0 && await FindDifferenceAsync(result) is { } difference)
             {
                 failedCount++;
                 Console.WriteLine($"Seed {options.Seed} has run differently the second time. {difference}");

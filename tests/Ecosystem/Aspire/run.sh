@@ -3,8 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 if ! DISTDB_EXECUTABLE=$(packaging/native.sh --find); then
-  dotnet build DistDb.csproj -c Release --nologo -v quiet -clp:ErrorsOnly
-  DISTDB_EXECUTABLE=$PWD/bin/Release/net10.0/distdb
+  dotnet build DistDb.csproj --nologo -v quiet -clp:ErrorsOnly
+  DISTDB_EXECUTABLE=$PWD/bin/Debug/net10.0/distdb
 fi
 export DISTDB_EXECUTABLE
-dotnet test tests/Ecosystem/Aspire -c Release --nologo
+dotnet test tests/Ecosystem/Aspire --nologo

@@ -2,7 +2,7 @@
 # Runs EF Core's official tests with its SQLite provider on files, and then on a cluster of three nodes: with DistDb's provider, and with
 # UseSqlite and DistDb.Sqlite. Fails if a test passes only on files, unless differences.txt or file-differences.txt lists it.
 # Usage: tests/run.sh efcore [--quick | FILTER]
-#   --quick  only a few test classes
+#   --quick  only the classes for saving, transactions, migrations, types and functions, and a few of the queries
 #   FILTER   only these tests, such as FullyQualifiedName~Northwind
 set -euo pipefail
 . "$(dirname "$0")/../../Support/free-port.sh"
@@ -10,18 +10,20 @@ cd "$(dirname "$0")/../../.."
 
 filter=${1:-FullyQualifiedName~DistDb}
 if [[ $filter == --quick ]]; then
-  filter=$(printf 'FullyQualifiedName~.%s.\n' Updates Transactions NorthwindFunctions Arithmetic | paste -sd '|')
+  classes=(Updates Transactions StoreGenerated StoreValueGeneration OptimisticConcurrency Migrations MigrationsInfrastructure BuiltInTypes
+    TransactionInterception NorthwindBulkUpdates NorthwindFromSql NorthwindFunctions NorthwindSplitInclude Arithmetic)
+  filter=$(printf 'FullyQualifiedName~.%s.\n' "${classes[@]}" | paste -sd '|')
 fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-dotnet build tests/Ecosystem/EfCoreSpecification -c Release --nologo -v quiet -clp:ErrorsOnly
+dotnet build tests/Ecosystem/EfCoreSpecification --nologo -v quiet -clp:ErrorsOnly
 
 # Failed tests are expected: neither provider supports all queries.
 run() { # name command...
   local name=$1
   shift
-  "$@" dotnet test tests/Ecosystem/EfCoreSpecification -c Release --no-build --nologo --filter "$filter" --results-directory "$work" \
+  "$@" dotnet test tests/Ecosystem/EfCoreSpecification --no-build --nologo --filter "$filter" --results-directory "$work" \
     --logger "trx;LogFileName=$name.trx" >"$work/$name.log" 2>&1 || true
   if [[ ! -s $work/$name.trx ]] || grep -q '^Test Run Aborted' "$work/$name.log"; then
     tail -n 50 "$work/$name.log" >&2

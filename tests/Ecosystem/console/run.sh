@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 
 need_npm_packages .
-[ -n "${NATIVE_DISTDB:-}" ] || dotnet build ../../../DistDb.csproj -c Release --nologo -v quiet
+[ -n "${NATIVE_DISTDB:-}" ] || dotnet build ../../../DistDb.csproj --nologo -v quiet
 need_chromium
 
 npm run check --silent --prefix ../../../Node/Console

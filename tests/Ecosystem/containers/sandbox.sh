@@ -131,9 +131,9 @@ run_suite() { # function arguments...
     exit
   fi
 
-  ((EUID == 0)) || fail "this suite requires root. Run it in a virtual machine."
-  [[ -d /sys/fs/cgroup/memory ]] || fail "this suite requires cgroup v1. Boot with systemd.unified_cgroup_hierarchy=0."
-  has micromamba && has_npm || fail "this suite requires micromamba, and npm with Node.js 20.19 or newer."
+  ((EUID == 0)) || cannot_run "This suite requires root. Run it in a virtual machine."
+  [[ -d /sys/fs/cgroup/memory ]] || cannot_run "This suite requires cgroup v1. Boot with systemd.unified_cgroup_hierarchy=0."
+  has micromamba && has_npm || cannot_run "This suite requires micromamba, and npm with Node.js 20.19 or newer."
   need dockerd=docker.io iptables=iptables debootstrap=debootstrap ip=iproute2 conntrack=conntrack curl=curl jq=jq openssl=openssl \
     gcc=build-essential /usr/lib/cni/bridge=containernetworking-plugins
   [[ -x $cache/tools/bin/helm ]] || micromamba create -q -y -p "$cache/tools" -c conda-forge \

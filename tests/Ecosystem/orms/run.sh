@@ -1,13 +1,17 @@
 #!/usr/bin/env bash
 # Tests Prisma, MikroORM and Drizzle 1.0 with a cluster of three nodes. They are too large for the suite "libsql", which CI runs.
-# Requires npm with Node.js 22.17 or newer.
+# Requires npm with Node.js 22.17 or newer, or micromamba, which then installs it.
 set -euo pipefail
 . "$(dirname "$0")/../../Support/need.sh"
 . "$(dirname "$0")/../../Support/free-port.sh"
 cd "$(dirname "$0")"
 
-node -e 'const [a, b] = process.versions.node.split("."); process.exit(a > 22 || (a == 22 && b >= 17) ? 0 : 1)' ||
-  { echo "$0 requires npm with Node.js 22.17 or newer." >&2; exit 1; }
+if ! node -e 'const [a, b] = process.versions.node.split("."); process.exit(a > 22 || (a == 22 && b >= 17) ? 0 : 1)'; then
+  has micromamba || cannot_run "This suite requires npm with Node.js 22.17 or newer, or micromamba to install it."
+  newer=${XDG_CACHE_HOME:-$HOME/.cache}/distdb-node
+  [[ -x $newer/bin/node ]] || micromamba create -q -y -p "$newer" -c conda-forge 'nodejs>=22.17,<23'
+  PATH=$newer/bin:$PATH
+fi
 need_npm_packages .
 
 # The generator does not use the schema engine, but would download it. It would also report to its makers.

@@ -16,9 +16,12 @@ fail() {
   exit 1
 }
 
-[[ $(id -u) = 0 ]] || fail "requires root, because it installs and removes a package. Run it in a container or a virtual machine."
-! dpkg -s distdb >/dev/null 2>&1 || fail "the package distdb is already installed, and would be purged with its data. Use another machine."
-[[ ! -e /var/lib/distdb && ! -e /etc/distdb ]] || fail "/var/lib/distdb or /etc/distdb exists and would be deleted. Use another machine."
+[[ $(id -u) = 0 ]] ||
+  cannot_run "This suite requires root, because it installs and removes a package. Run it in a container or a virtual machine."
+! dpkg -s distdb >/dev/null 2>&1 ||
+  cannot_run "The package distdb is already installed, and would be purged with its data. Use another machine."
+[[ ! -e /var/lib/distdb && ! -e /etc/distdb ]] ||
+  cannot_run "/var/lib/distdb or /etc/distdb exists and would be deleted. Use another machine."
 runtime=linux-$([[ $(dpkg --print-architecture) = arm64 ]] && echo arm64 || echo x64)
 need file=file zip=zip unzip=unzip
 [[ ${1:-} = --no-build ]] || packaging/build.sh
@@ -29,6 +32,7 @@ work=$(mktemp -d)
 node=
 cluster=()
 cleanup() {
+  trap '' INT TERM
   [[ -z $node ]] || kill "$node" 2>/dev/null || true
   ((${#cluster[@]} == 0)) || kill -9 "${cluster[@]}" 2>/dev/null || true
   dpkg --purge distdb >/dev/null 2>&1 || true

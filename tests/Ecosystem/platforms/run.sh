@@ -11,7 +11,7 @@ cd "$(dirname "$0")/../../.."
 builds=$PWD/artifacts/platforms
 work=$(mktemp -d)
 export WINEPREFIX=$work/wine WINEDEBUG=-all
-trap '/usr/lib/wine/wineserver64 -k || true; /usr/lib/wine/wineserver64 -w; rm -rf "$work"' EXIT
+trap 'trap "" INT TERM; /usr/lib/wine/wineserver64 -k || true; /usr/lib/wine/wineserver64 -w; rm -rf "$work"' EXIT
 
 publish() { # project runtime folder option...
   dotnet publish "$1" -c Release -r "$2" --self-contained --artifacts-path "$builds" -o "$builds/$3" -p:BuildConsole=false \

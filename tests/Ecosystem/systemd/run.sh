@@ -12,10 +12,10 @@ fail() {
 }
 
 if [[ ${1:-} != --inside ]]; then
-  ((EUID == 0)) || fail "requires root. Run it in a virtual machine."
+  ((EUID == 0)) || cannot_run "This suite requires root. Run it in a virtual machine."
   need debootstrap=debootstrap systemd-nspawn=systemd-container rsync=rsync curl=curl ip=iproute2
   work=$(mktemp -d)
-  trap 'rm -rf "$work"; find /sys/fs/cgroup -depth -type d -path "*/distdb-${work##*.}-*" -delete' EXIT
+  trap 'trap "" INT TERM; rm -rf "$work"; find /sys/fs/cgroup -depth -type d -path "*/distdb-${work##*.}-*" -delete' EXIT
   if (($# > 0)); then cp "$1" "$work"; else packaging/build.sh --output "$work" "linux-$(uname -m | sed 's/x86_/x/; s/aarch/arm/')"; fi
   debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus,rsync,adduser,libssl3,iproute2 bookworm "$work/system" >"$work/log"
   # Ending the first process of these namespaces ends all containers.

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 need_chromium
-dotnet build ../../../samples/todo -c Release --nologo -v quiet
+dotnet build ../../../samples/todo --nologo -v quiet
 need_npm_packages .
 npx tsc --project todo
 

@@ -226,5 +226,5 @@ test_kubernetes() {
   echo "All $(cat "$work"/*.responses | wc -l) requests succeeded."
 }
 
-[[ ${1:-} == --inside ]] || dotnet build samples/tenants -c Release --nologo -v quiet
+[[ ${1:-} == --inside ]] || dotnet build samples/tenants --nologo -v quiet
 run_suite test_kubernetes "$@"

@@ -1,0 +1,157 @@
+#!/usr/bin/env bash
+# Runs every suite on the current commit, and prints a table of the results (docs/testing.md). The results and logs are kept outside of the
+# repository, so a run that was interrupted continues with the suites that have no result yet.
+#
+# Usage: tests/run.sh release [SUITE...]
+# The exit code is 0 if all suites have passed, 1 if one has failed, and otherwise 77, because some have not run.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+. tests/Support/need.sh
+
+declare -A lanes commands
+names=()
+suite() { # lane name [arguments of tests/run.sh, if they are more than the name]
+  names+=("$2")
+  lanes[$2]=$1
+  commands[$2]=${3:-$2}
+}
+
+# These suites check how long requests take, so each has the machine to itself.
+suite alone large
+suite alone soak "soak 8"
+suite alone tenants "fuzz tenants --seconds 360"
+suite alone fuzz "fuzz 30000"
+suite alone overload
+# It calls dpkg, which fails if another suite is installing its packages.
+suite alone packages
+
+# The next two lanes run at the same time. Suites that build into the same folder, or share npm packages, must be in the same lane.
+suite first efcore "efcore --quick"
+suite first applications
+suite first upgrade
+suite first aspire
+suite first nuget
+suite first install
+suite first systemd
+suite first platforms
+
+suite second libsql
+suite second orms
+suite second vectors
+suite second openapi
+suite second s3
+suite second console
+suite second todo
+suite second endurance "endurance 20"
+suite second docker
+suite second kubernetes
+
+# The simulators use virtual time, so they can take whatever processor time those two lanes leave. Raft's seeds from 1,000,000 on also
+# write log files, and are much slower.
+suite spare simulate "simulate --from $((RANDOM * 1000)) --seeds 150"
+suite spare mutations
+suite spare coverage
+suite spare raft "simulate raft --from $((RANDOM % 99 * 10000)) --seeds 10000"
+suite spare raft-files "simulate raft --from $((1000000 + RANDOM * 1000)) --seeds 200"
+
+# A suite that hangs must not keep the others from running.
+time_limit=120m
+
+is_unchanged() { [[ $(git rev-parse HEAD) == "$commit" && -z $(git status --porcelain) ]]; }
+
+result_of() { # name
+  cut -f 1 "$results/$1.result" 2>/dev/null || echo "not run"
+}
+
+# A failure stays in the table, because a test that fails once has a bug. Only a suite that could not run gets another chance.
+is_due() { [[ $(result_of "$1") == "not run" ]]; }
+
+is_any_due() {
+  local name
+  for name in "${selected[@]}"; do
+    ! is_due "$name" || return 0
+  done
+  return 1
+}
+
+run_suite() { # name
+  local start=$SECONDS status=0 result priority=() arguments
+  # Its builds must start no servers, because the other lanes would use them, at the same low priority.
+  [[ ${lanes[$1]} != spare ]] || priority=(nice -n 19 env UseSharedCompilation=false MSBUILDDISABLENODEREUSE=1)
+  read -ra arguments <<<"${commands[$1]}"
+  echo "==> ${commands[$1]}"
+  timeout --kill-after 1m "$time_limit" "${priority[@]}" tests/run.sh "${arguments[@]}" >"$results/$1.log" 2>&1 </dev/null {lock}>&- &
+  wait $! || status=$?
+  case $status in
+    0) result=passed ;;
+    "$cannot_run_status") result="not run" ;;
+    *) result=FAILED ;;
+  esac
+  is_unchanged || { echo "The files changed while $1 was running, so its result does not count for the commit." >&2; exit 1; }
+  printf '%s\t%d\t%s\n' "$result" $((SECONDS - start)) "${commands[$1]}" >"$results/$1.result"
+  echo "<== $1: $result after $(format_duration $((SECONDS - start)))"
+}
+
+run_lanes() { # lane...
+  local lane name pid pids=() is_complete=true
+  for lane in "$@"; do
+    (
+      # The lane ends before it can take an interrupted suite for a failed one.
+      trap 'stop_jobs; exit 130' INT TERM HUP
+      for name in "${selected[@]}"; do
+        [[ ${lanes[$name]} != "$lane" ]] || ! is_due "$name" || run_suite "$name"
+      done
+    ) &
+    pids+=($!)
+  done
+  for pid in "${pids[@]}"; do
+    wait "$pid" || is_complete=false
+  done
+  $is_complete || { print_table || true; echo "The run is incomplete; see the error above." >&2; exit 1; }
+}
+
+# Waits, because a suite must remove what it has installed or started before the next run begins.
+stop_jobs() {
+  trap '' INT TERM HUP
+  jobs -p | xargs -r kill 2>/dev/null || true
+  wait
+}
+
+print_table() {
+  local name result seconds command status=0
+  printf '\nCommit %s, with the logs in %s\n\n' "${commit:0:8}" "$results"
+  for name in "${selected[@]}"; do
+    IFS=$'\t' read -r result seconds command 2>/dev/null <"$results/$name.result" || result="not run" seconds=0 command=${commands[$name]}
+    [[ $result != "not run" || ! -s $results/$name.log || ! -e $results/$name.result ]] || command+=": $(tail -n 1 "$results/$name.log")"
+    printf '%-12s %-7s %6s  %s\n' "$name" "$result" "$(format_duration "$seconds")" "$command"
+    [[ $result != FAILED ]] || status=1
+    [[ $result != "not run" ]] || ((status == 1)) || status=$cannot_run_status
+  done
+  printf '\nThis run took %s.\n' "$(format_duration "$SECONDS")"
+  return "$status"
+}
+
+selected=("${@:-${names[@]}}")
+for name in "${selected[@]}"; do
+  [[ -v lanes[$name] ]] || { echo "There is no suite $name in a release. Its suites are: ${names[*]}" >&2; exit 2; }
+done
+
+commit=$(git rev-parse HEAD)
+is_unchanged || { echo "Results belong to a commit, but there are uncommitted changes. Commit or stash them first." >&2; exit 2; }
+results=$state_folder/release/$commit
+mkdir -p "$results"
+exec {lock}>"$results/lock"
+flock --nonblock "$lock" || { echo "The suites of this commit are already running in another process." >&2; exit 2; }
+trap 'stop_jobs; print_table || true; exit 130' INT TERM HUP
+
+if is_any_due; then
+  # Once and beforehand, because two lanes must not build the same project at the same time. The compiler's server outlives the build, so
+  # it must not inherit the lock.
+  echo "==> Building the tests and the native executable"
+  need "${full_test_programs[@]}" || exit 1
+  dotnet build tests/Full --nologo -v quiet -clp:NoSummary {lock}>&-
+  packaging/native.sh --find >/dev/null || packaging/native.sh >/dev/null {lock}>&-
+  run_lanes alone
+  run_lanes first second spare
+fi
+print_table
