@@ -57,14 +57,17 @@ CODE
 simulate() { # mutation first-seed count
   local output
   output=$(MUTATION=$1 DOTNET_TieredPGO=0 "$work/bin/DistDb.FullTests" simulate --from "$2" --seeds "$3" --until-failure 2>&1) ||
-    grep -m 1 '^Seed [0-9]* has failed' <<<"$output" || { tail -n 20 <<<"$output" >&2; return 1; }
+    grep -m 1 '^Seed [0-9]* has failed' <<<"$output" ||
+    { printf '%s: the simulator ended without a result:\n%s\n' "$1" "$(tail -n 20 <<<"$output")" >&2; return 1; }
 }
 
 search() { # name
-  local failure seed
+  local failure= seed
   seed=$(cat "$last_seeds/$1" 2>/dev/null || echo "${listed_seeds[$1]}")
-  failure=$(simulate "$1" "$seed" 1) && { [[ -n $failure ]] || failure=$(simulate "$1" "${FROM:-0}" "${SEEDS:-100}"); } ||
-    { echo "$1: the simulator ended without a result"; return; }
+  if [[ $seed != - ]]; then
+    failure=$(simulate "$1" "$seed" 1) || return 0
+  fi
+  [[ -n $failure ]] || failure=$(simulate "$1" "${FROM:-0}" "${SEEDS:-100}") || return 0
   [[ -n $failure ]] || { echo "$1: NOT FOUND in ${SEEDS:-100} seeds"; return; }
   read -r _ seed _ <<<"$failure"
   echo "$seed" | tee "$last_seeds/$1" >"$work/found/$1"
