@@ -19,7 +19,7 @@ mutate lost-tie-discards-file - Replication/Integrity/RepairCoordinator.cs 'if (
   'if (BUG && name != DatabaseName.Cluster) Condemn(new(reason, name), unfitDonors); else @'
 mutate template-not-confirmed 3 Replication/Transfers/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
 mutate move-not-confirmed - Replication/Transfers/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
-mutate difference-allows-writes - Replication/Integrity/FileHealth.cs '!IsDisputed && DifferenceAt is null' \
+mutate difference-allows-writes 17 Replication/Integrity/FileHealth.cs '!IsDisputed && DifferenceAt is null' \
   '!IsDisputed && (BUG || DifferenceAt is null)'
 mutate changed-transaction-applied 4 Database/Writes/OverruledEntry.cs '&& effect != write.Effect' '@ && !BUG'
 mutate snapshot-reads-not-checked - Database/Writes/DatabaseWriter.cs 'transaction.IsBasisLocal ? _version : 0' 'BUG || @'
@@ -103,7 +103,7 @@ mutate successor-of-overruled 7 Database/Writes/OverruledEntry.cs 'if (MayFollow
 
 # Broken rules for what a lock holder sees on other connections.
 mutate read-ignores-group 7 $transactions/CommitGroup.cs 'owner.Add(this);' 'if (!BUG) @'
-mutate lock-given-on-entry - $transactions/LeaderTransactions.cs 'AnswerExecuted(transaction, outcome, entry);' \
+mutate lock-given-on-entry 16 $transactions/LeaderTransactions.cs 'AnswerExecuted(transaction, outcome, entry);' \
   'AnswerExecuted(transaction, outcome, BUG && request.Statement is null ? null : entry);' \
   'waiting.Request!.Statement is null' '(BUG ? waiting.Request!.RequestsLock || waiting.Request.Resumption is not null : @)'
 mutate overtaken-holder-commits - $transactions/TransactionExecutor.cs '&& HasLostLock(start, point)' '&& !BUG @'

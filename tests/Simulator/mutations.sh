@@ -2,7 +2,8 @@
 # Tests the simulator: for each deliberate bug in mutation-list.sh, some seed must fail that passes without the bug.
 #
 # Usage: tests/run.sh mutations [NAME...]
-# A mutation first tries the seed that found it last time, and then up to SEEDS others (default 100), beginning with FROM (default 0).
+# A mutation first tries the seed that found it last time. Those that are left share up to SEEDS others (default 200), beginning with FROM
+# (default 0).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/Support/need.sh
@@ -32,7 +33,7 @@ mutate() { # name seed file, and pairs of code and its replacement
   printf '%s\n' "$text" >"$file"
 }
 
-# Only this copy contains the bugs. The variable MUTATION turns one of them on when the simulator starts.
+# Only this copy contains the bugs. The variable MUTATIONS turns some of them on when the simulator starts.
 build_with_all_bugs() {
   git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -cf - -T - | tar -xf - -C "$work/source"
   . tests/Simulator/mutation-list.sh
@@ -42,9 +43,9 @@ build_with_all_bugs() {
   cat >"$work/source/Clients/Data/Mutations.cs" <<'CODE'
 internal static class Mutations
 {
-    private static readonly string? _selected = Environment.GetEnvironmentVariable("MUTATION");
+    private static readonly HashSet<string> _selected = [.. Environment.GetEnvironmentVariable("MUTATIONS")!.Split(' ')];
 
-    public static bool Is(string name) => name == _selected;
+    public static bool Is(string name) => _selected.Contains(name);
 }
 CODE
   dotnet build tests/Full --nologo -v quiet -clp:NoSummary
@@ -54,24 +55,48 @@ CODE
 }
 
 # Prints the first line of the first failure, or nothing if all seeds pass. Fails if the simulator itself does not finish properly.
-simulate() { # mutation first-seed count
+simulate() { # mutations first-seed count
   local output
-  output=$(MUTATION=$1 DOTNET_TieredPGO=0 "$work/bin/DistDb.FullTests" simulate --from "$2" --seeds "$3" --until-failure 2>&1) ||
+  output=$(MUTATIONS=$1 DOTNET_TieredPGO=0 "$work/bin/DistDb.FullTests" simulate --from "$2" --seeds "$3" --until-failure 2>&1) ||
     grep -m 1 '^Seed [0-9]* has failed' <<<"$output" ||
     { printf '%s: the simulator ended without a result:\n%s\n' "$1" "$(tail -n 20 <<<"$output")" >&2; return 1; }
 }
 
-search() { # name
-  local failure= seed
-  seed=$(cat "$last_seeds/$1" 2>/dev/null || echo "${listed_seeds[$1]}")
-  if [[ $seed != - ]]; then
-    failure=$(simulate "$1" "$seed" 1) || return 0
+# Runs one seed with some bugs. If it fails, halves them until it is clear which of them it finds.
+try_seed() { # seed name...
+  local failure half=$((($# - 1) / 2))
+  failure=$(simulate "${*:2}" "$1" 1) || return 0
+  [[ -n $failure ]] || return 0
+  if (($# > 2)); then
+    try_seed "$1" "${@:2:half}"
+    try_seed "$1" "${@:2+half}"
+  else
+    echo "$1" | tee "$last_seeds/$2" >"$work/found/$2"
+    echo "$2: ${failure:0:200}"
   fi
-  [[ -n $failure ]] || failure=$(simulate "$1" "${FROM:-0}" "${SEEDS:-100}") || return 0
-  [[ -n $failure ]] || { echo "$1: NOT FOUND in ${SEEDS:-100} seeds"; return; }
-  read -r _ seed _ <<<"$failure"
-  echo "$seed" | tee "$last_seeds/$1" >"$work/found/$1"
-  echo "$1: ${failure:0:200}"
+}
+
+try_last_seed() { # name
+  local seed
+  seed=$(cat "$last_seeds/$1" 2>/dev/null || echo "${listed_seeds[$1]}")
+  [[ $seed == - ]] || try_seed "$seed" "$1"
+}
+
+# Most seeds find none of the rare bugs, and a separate search for each would take hours. So all missing bugs are turned on together.
+search() { # name...
+  local seed=${FROM:-0} end=$((${FROM:-0} + ${SEEDS:-200})) name missing failure
+  for (( ; seed < end; seed++)); do
+    missing=()
+    for name in "$@"; do
+      [[ -e $work/found/$name ]] || missing+=("$name")
+    done
+    ((${#missing[@]} > 0)) || return 0
+    echo "Searching for ${#missing[@]} bugs from seed $seed on ..."
+    failure=$(simulate "${missing[*]}" "$seed" $((end - seed)))
+    [[ -n $failure ]] || return 0
+    read -r _ seed _ <<<"$failure"
+    try_seed "$seed" "${missing[@]}"
+  done
 }
 
 check_without_bug() { # seed
@@ -94,7 +119,8 @@ on_all_cores() { # function argument...
 
 build_with_all_bugs "$@"
 (($# > 0)) || set -- "${names[@]}"
-on_all_cores search "$@"
+on_all_cores try_last_seed "$@"
+search "$@"
 mapfile -t seeds < <(cat "$work"/found/* 2>/dev/null | sort -nu)
 on_all_cores check_without_bug "${seeds[@]}"
 
