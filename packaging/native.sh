@@ -44,9 +44,7 @@ esac
 rm -rf "$folder"
 # The libraries come from the regular build, which the tests have usually made already.
 dotnet build DistDb.csproj --nologo -v quiet -clp:NoSummary >&2
-# By default, the compiler's garbage collector saves memory at the expense of time.
-DOTNET_GCgen0size=0x10000000 DOTNET_GCDynamicAdaptationMode=0 DOTNET_gcConcurrent=0 \
-  dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:StrictBuild=false \
+packaging/fast-gc.sh dotnet publish DistDb.csproj -c Release -r "$runtime" -p:PublishAot=true -p:StrictBuild=false \
   -p:RestoreRecursive=false -p:BuildProjectReferences=false -o "$folder" --nologo -v quiet >&2
 files=$(find "$folder" -type f -printf '%P\n')
 [[ $files == distdb ]] || fail "more than one file was published: $files"
