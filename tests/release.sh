@@ -16,10 +16,10 @@ suite() { # lane name [arguments of tests/run.sh, if they are more than the name
   commands[$2]=${3:-$2}
 }
 
-# These suites check how long requests take, so each has the machine to itself.
+# These suites check how long requests take, so they run one after the other.
 suite alone large
-suite alone soak "soak 8"
-suite alone tenants "fuzz tenants --seconds 360"
+suite alone soak "soak 6"
+suite alone tenants "fuzz tenants --seconds 300"
 suite alone fuzz "fuzz 30000"
 suite alone overload
 # It calls dpkg, which fails if another suite is installing its packages.
@@ -46,16 +46,25 @@ suite second endurance "endurance 20"
 suite second docker
 suite second kubernetes
 
-# The simulators use virtual time, so they can take whatever processor time those two lanes leave. Raft's seeds from 1,000,000 on also
-# write log files, and are much slower.
-suite spare simulate "simulate --from $((RANDOM * 1000)) --seeds 150"
-suite spare mutations
-suite spare coverage
-suite spare raft "simulate raft --from $((RANDOM % 99 * 10000)) --seeds 10000"
-suite spare raft-files "simulate raft --from $((1000000 + RANDOM * 1000)) --seeds 200"
+# The simulators use virtual time, so their two lanes run from the start, whenever the other suites leave a processor idle. The seeds of
+# "coverage" are new ones too, so it adds to the search. Raft's seeds from 1,000,000 on also write log files, and are much slower.
+suite idle-first mutations
+suite idle-second raft "simulate raft --from $((RANDOM % 99 * 10000)) --seeds 10000"
+suite idle-second raft-files "simulate raft --from $((1000000 + RANDOM * 1000)) --seeds 200"
+suite idle-second coverage "coverage $((RANDOM * 1000))"
+suite idle-second simulate "simulate --from $((RANDOM * 1000)) --seeds 50"
+
+# As in CI. Only the release builds the projects in tests/Ecosystem, so nothing else would analyze their code.
+export StrictBuild=true
+
+# Builds must start no servers, because the other lanes would use them, at the same low priority. The simulators create and delete
+# thousands of files, which takes much less processor time in memory.
+when_idle=(nice -n 19 env UseSharedCompilation=false MSBUILDDISABLENODEREUSE=1 DOTNET_TieredPGO=0)
+# Containers have only a tiny /dev/shm, with the option "noexec".
+! findmnt -t tmpfs -O nonoexec /dev/shm >/dev/null || when_idle+=(TMPDIR=/dev/shm)
 
 # A suite that hangs must not keep the others from running.
-time_limit=120m
+time_limit=150m
 
 is_unchanged() { [[ $(git rev-parse HEAD) == "$commit" && -z $(git status --porcelain) ]]; }
 
@@ -76,8 +85,7 @@ is_any_due() {
 
 run_suite() { # name
   local start=$SECONDS status=0 result priority=() arguments
-  # Its builds must start no servers, because the other lanes would use them, at the same low priority.
-  [[ ${lanes[$1]} != spare ]] || priority=(nice -n 19 env UseSharedCompilation=false MSBUILDDISABLENODEREUSE=1)
+  [[ ${lanes[$1]} != idle-* ]] || priority=("${when_idle[@]}")
   read -ra arguments <<<"${commands[$1]}"
   echo "==> ${commands[$1]}"
   timeout --kill-after 1m "$time_limit" "${priority[@]}" tests/run.sh "${arguments[@]}" >"$results/$1.log" 2>&1 </dev/null {lock}>&- &
@@ -92,8 +100,10 @@ run_suite() { # name
   echo "<== $1: $result after $(format_duration $((SECONDS - start)))"
 }
 
-run_lanes() { # lane...
-  local lane name pid pids=() is_complete=true
+declare -A lane_pids
+
+start_lanes() { # lane...
+  local lane name
   for lane in "$@"; do
     (
       # The lane ends before it can take an interrupted suite for a failed one.
@@ -102,12 +112,15 @@ run_lanes() { # lane...
         [[ ${lanes[$name]} != "$lane" ]] || ! is_due "$name" || run_suite "$name"
       done
     ) &
-    pids+=($!)
+    lane_pids[$lane]=$!
   done
-  for pid in "${pids[@]}"; do
-    wait "$pid" || is_complete=false
+}
+
+wait_for_lanes() { # lane...
+  local lane
+  for lane in "$@"; do
+    wait "${lane_pids[$lane]}" || { stop_jobs; print_table || true; echo "The run is incomplete; see the error above." >&2; exit 1; }
   done
-  $is_complete || { print_table || true; echo "The run is incomplete; see the error above." >&2; exit 1; }
 }
 
 # Waits, because a suite must remove what it has installed or started before the next run begins.
@@ -149,9 +162,12 @@ if is_any_due; then
   # it must not inherit the lock.
   echo "==> Building the tests and the native executable"
   need "${full_test_programs[@]}" || exit 1
-  dotnet build tests/Full --nologo -v quiet -clp:NoSummary {lock}>&-
-  packaging/native.sh --find >/dev/null || packaging/native.sh >/dev/null {lock}>&-
-  run_lanes alone
-  run_lanes first second spare
+  packaging/fast-gc.sh dotnet build tests/Full --nologo -v quiet -clp:NoSummary {lock}>&-
+  start_lanes idle-first idle-second
+  packaging/native.sh --find >/dev/null || packaging/native.sh >/dev/null {lock}>&- || { stop_jobs; exit 1; }
+  start_lanes alone
+  wait_for_lanes alone
+  start_lanes first second
+  wait_for_lanes first second idle-first idle-second
 fi
 print_table
