@@ -12,9 +12,6 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
     : IBackupTarget,
         IDisposable
 {
-    /// <summary>Ends the download of an object that keeps changing.</summary>
-    private const int FetchAttemptsMax = 4;
-
     private const string LockName = ".distdb-backup.lock";
     private const string OwnerName = ".distdb-backup.owner";
 
@@ -70,35 +67,14 @@ internal sealed class BackupBucket(ObjectLocation location, string node, Func<Ob
 
     public async Task<string?> FetchAsync(string name, string download, CancellationToken cancellationToken)
     {
-        // A wrong checksum means either a bad transfer or a damaged object. Only the latter happens twice with the same content.
-        string? suspectETag = null;
-        var found = await Store.FindAsync(name, cancellationToken);
-        for (var attempt = 1; found is not null; attempt++)
+        try
         {
-            try
-            {
-                await new ObjectDownload(Store, name, found).SaveAsync(download, onProgress: null, cancellationToken);
-                return download;
-            }
-            catch (ObjectStoreException e) when (e.IsDamage)
-            {
-                suspectETag =
-                    found.ETag != suspectETag ? found.ETag : throw new InvalidDataException("Its checksum is wrong in the store.", e);
-            }
-            catch (ObjectStoreException e) when (!e.IsTransient && attempt < FetchAttemptsMax)
-            {
-                // Nodes delete expired objects and replace damaged ones at any time. That is no failure of the store.
-                var current = await Store.FindAsync(name, cancellationToken);
-                if (current?.ETag == found.ETag)
-                {
-                    throw;
-                }
-
-                found = current;
-            }
+            return await ObjectDownload.TrySaveAsync(Store, name, download, onProgress: null, cancellationToken) ? download : null;
         }
-
-        return null;
+        catch (ObjectStoreException e) when (e.IsDamage)
+        {
+            throw new InvalidDataException("Its checksum is wrong in the store.", e);
+        }
     }
 
     public async Task DeleteAsync(IEnumerable<string> names, CancellationToken cancellationToken)

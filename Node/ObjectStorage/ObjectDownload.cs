@@ -13,6 +13,9 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
     /// <summary>Failures without any progress in between.</summary>
     private const int FailuresMax = 5;
 
+    /// <summary>Ends the download of an object that keeps changing.</summary>
+    private const int AttemptsMax = 4;
+
     private static readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Saves an object to a new file.</summary>
@@ -29,37 +32,53 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
         CancellationToken cancellationToken
     )
     {
-        var found = await store.FindAsync(name, cancellationToken)
-            ?? throw new ObjectStoreException($"{store.Location.Describe(name)} does not exist");
-        await new ObjectDownload(store, name, found).SaveAsync(path, onProgress, cancellationToken);
+        if (!await TrySaveAsync(store, name, path, onProgress, cancellationToken))
+        {
+            throw new ObjectStoreException($"{store.Location.Describe(name)} does not exist");
+        }
     }
 
-    /// <inheritdoc cref="SaveAsync(ObjectStore, string, string, Action{long, long?}?, CancellationToken)"/>
-    public async Task SaveAsync(string path, Action<long, long?>? onProgress, CancellationToken cancellationToken)
+    /// <summary>Saves an object to a new file. If it is replaced meanwhile, the file gets the new content.</summary>
+    /// <returns>False if the object does not exist, or is deleted meanwhile.</returns>
+    /// <inheritdoc cref="SaveAsync(ObjectStore, string, string, Action{long, long?}?, CancellationToken)" path="/param"/>
+    /// <exception cref="ObjectStoreException">The object is damaged, or the store failed repeatedly.</exception>
+    /// <exception cref="IOException">The file cannot be written.</exception>
+    public static async Task<bool> TrySaveAsync(
+        ObjectStore store,
+        string name,
+        string path,
+        Action<long, long?>? onProgress,
+        CancellationToken cancellationToken
+    )
     {
-        try
+        string? suspectETag = null;
+        var found = await store.FindAsync(name, cancellationToken);
+        for (var attempt = 1; found is not null; attempt++)
         {
-            var file = new CountedFile(path, FileMode.CreateNew);
-            await using (file)
+            try
             {
-                var checksum = await CopyToAsync(file, onProgress, cancellationToken);
-                if (description.Checksum is { } expected && checksum != expected)
+                await new ObjectDownload(store, name, found).SaveAsync(path, onProgress, cancellationToken);
+                return true;
+            }
+            catch (ObjectStoreException e) when (e.IsDamage && found.ETag != suspectETag)
+            {
+                // A wrong checksum means either a bad transfer or a damaged object. Only the latter happens twice with the same content.
+                suspectETag = found.ETag;
+            }
+            catch (ObjectStoreException e) when (!e.IsTransient && attempt < AttemptsMax)
+            {
+                // Nodes delete expired objects and replace damaged ones at any time. That is no failure of the store.
+                var current = await store.FindAsync(name, cancellationToken);
+                if (current?.ETag == found.ETag)
                 {
-                    throw new ObjectStoreException(
-                        $"{store.Location.Describe(name)} was damaged during its transfer or by the store: its checksum is wrong",
-                        isTransient: true
-                    )
-                    {
-                        IsDamage = true,
-                    };
+                    throw;
                 }
+
+                found = current;
             }
         }
-        catch
-        {
-            File.Delete(path);
-            throw;
-        }
+
+        return false;
     }
 
     /// <summary>Copies the object's content to a stream.</summary>
@@ -109,6 +128,33 @@ internal sealed class ObjectDownload(ObjectStore store, string name, ObjectDescr
         finally
         {
             ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    private async Task SaveAsync(string path, Action<long, long?>? onProgress, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var file = new CountedFile(path, FileMode.CreateNew);
+            await using (file)
+            {
+                var checksum = await CopyToAsync(file, onProgress, cancellationToken);
+                if (description.Checksum is { } expected && checksum != expected)
+                {
+                    throw new ObjectStoreException(
+                        $"{store.Location.Describe(name)} was damaged during its transfer or by the store: its checksum is wrong",
+                        isTransient: true
+                    )
+                    {
+                        IsDamage = true,
+                    };
+                }
+            }
+        }
+        catch
+        {
+            File.Delete(path);
+            throw;
         }
     }
 

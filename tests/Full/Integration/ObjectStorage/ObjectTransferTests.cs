@@ -164,6 +164,25 @@ public sealed class ObjectTransferTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Object_that_is_replaced_as_its_download_begins_is_saved_with_its_new_content()
+    {
+        _server.Write("folder/object", [1]);
+        _server.Fault = r =>
+        {
+            if (r.StartsWith("GET", StringComparison.Ordinal))
+            {
+                _server.Write("folder/object", [2, 3]);
+            }
+
+            return ObjectStoreFault.None;
+        };
+
+        await ObjectDownload.SaveAsync(_store, "object", FilePath, null, CancellationToken.None);
+
+        (await File.ReadAllBytesAsync(FilePath)).Should().Equal(2, 3);
+    }
+
+    [Fact]
     public async Task Missing_object_is_reported()
     {
         var download = () => ObjectDownload.SaveAsync(_store, "object", FilePath, null, CancellationToken.None);
