@@ -33,9 +33,7 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
     private bool _isForked;
 
     /// <summary>Runs a number of random steps, and then loses all clusters.</summary>
-    /// <param name="stepCount">The number of steps.</param>
-    /// <param name="branchesEarly">Whether the third step starts a second cluster, which a short run might otherwise never do.</param>
-    public async Task RunAsync(int stepCount, bool branchesEarly)
+    public async Task RunAsync(int stepCount)
     {
         try
         {
@@ -50,7 +48,6 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
                 await (
                     random.Next(100) switch
                     {
-                        _ when branchesEarly && step == 2 => BranchAsync(line),
                         < 25 => WriteAsync(line),
                         < 40 => ReuseNameAsync(line),
                         < 45 => KillAsync(line),
@@ -332,6 +329,13 @@ internal sealed class RestoreDrill(BackupPlace place, Random random, int nodeCou
     private async Task<HashSet<string>?> PredictAsync(string timeline, long index)
     {
         var result = await place.CheckAsync("--json", "--timeline", timeline);
+        if (_isDamaged && result.Error.Contains("There is no backup"))
+        {
+            // The drill has deleted the only list, and the next backup is not due yet.
+            result.ExitCode.Should().NotBe(ExitCode.Success);
+            return null;
+        }
+
         result.Output.Should().StartWith("{", result.Error);
         var report = JsonSerializer.Deserialize<BackupCheckReport>(result.Output, Json)!;
         (result.ExitCode == ExitCode.Success).Should().Be(report.Problems.Count == 0);

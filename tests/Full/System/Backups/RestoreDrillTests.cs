@@ -3,7 +3,7 @@ using DistDb.Tests.Support;
 
 namespace DistDb.Tests.System.Backups;
 
-/// <summary>Runs the <see cref="RestoreDrill"/>: once, or in the large form with new seeds for some minutes.</summary>
+/// <summary>Runs the <see cref="RestoreDrill"/> with new seeds for some minutes.</summary>
 public abstract class RestoreDrillTests(ITestOutputHelper output, bool inBucket)
 {
     [Fact]
@@ -23,7 +23,7 @@ public abstract class RestoreDrillTests(ITestOutputHelper output, bool inBucket)
             }
 
             await using var drill = new RestoreDrill(place, new(seed), nodeCount: seed % 3 == 0 ? 2 : 0, counts);
-            await drill.RunAsync(TestSize.Of(small: 25, large: 80), branchesEarly: TestSize.Of(small: true, large: false));
+            await drill.RunAsync(stepCount: 80);
             seed++;
         } while (started.Elapsed < TimeSpan.FromMinutes(TestSize.Of(small: 0, large: 3, longest: 20)));
 
