@@ -64,7 +64,7 @@ public sealed class AvailabilityTests
         {
             var failure = Failed(await write);
             failure.Code.Should().Be(FailureCode.NoQuorum);
-            failure.Detail.Should().Contain("cannot reach");
+            failure.Detail.Should().MatchRegex(@"cannot reach node \d and node \d");
         }
 
         await cluster.CheckAsync();
