@@ -22,7 +22,7 @@ mutate move-not-confirmed - Replication/Transfers/DatabaseMoves.cs 'await confir
 mutate difference-allows-writes 17 Replication/Integrity/FileHealth.cs '!IsDisputed && DifferenceAt is null' \
   '!IsDisputed && (BUG || DifferenceAt is null)'
 mutate changed-transaction-applied 4 Database/Writes/OverruledEntry.cs '&& effect != write.Effect' '@ && !BUG'
-mutate snapshot-reads-not-checked - Database/Writes/DatabaseWriter.cs 'transaction.IsBasisLocal ? _version : 0' 'BUG || @'
+mutate snapshot-reads-not-checked 36 Database/Writes/DatabaseWriter.cs 'transaction.IsBasisLocal ? _version : 0' 'BUG || @'
 
 # Broken promises of members, disks, readiness and retries.
 mutate founder-does-not-listen - Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
@@ -36,7 +36,7 @@ mutate failed-key-unused 1 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!
 # Broken rules of leases.
 lease=Replication/Consensus/ReadLease.cs
 mutate lease-counts-from-answer 3 $lease 'new(askedAt +' 'new((BUG ? runtime.Uptime : askedAt) +'
-mutate lease-of-earlier-round - Replication/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
+mutate lease-of-earlier-round 34 Replication/Consensus/ReadIndexBatcher.cs ' && confirmed.Context == _round' \
   ' && (BUG || confirmed.Context == _round)'
 mutate lease-not-held 1 Raft/LeaseHolders.cs 'limit = LogIndex.Min(limit, match);' 'if (!BUG) @'
 mutate lease-ignores-drift 2 Raft/LeaseHolders.cs 'FromMilliseconds(64)' 'FromMilliseconds(BUG ? 50 : 64)'
@@ -58,7 +58,7 @@ mutate lost-lock-commits 3 $transactions/LeaderTransactions.cs 'Expire(transacti
   'if (BUG && transaction.Stage is Delegated) queue.ReleaseLock(transaction); else @'
 mutate returned-work-dropped 2 $transactions/LeaderTransactions.cs 'TakeBack(transaction, request.Delegated)' \
   'TakeBack(transaction, BUG ? null : request.Delegated)'
-mutate lock-holder-behind - $transactions/DelegatedLocks.cs 'start, grant, point' \
+mutate lock-holder-behind 0 $transactions/DelegatedLocks.cs 'start, grant, point' \
   'start, BUG ? grant with { Position = new(databases.PositionOf(start.Database)) } : grant, point'
 mutate lock-holder-ahead 3 $transactions/DelegatedLocks.cs 'databases.PositionOf(database) == call.Lock.Position.Value' '(BUG || @)'
 mutate lock-holder-has-own-seed 1 $transactions/DelegatedLock.cs 'start, grant.Context' \
@@ -88,12 +88,12 @@ mutate member-without-predecessor 4 Replication/Writes/BatchExecutor.cs ': batch
 mutate rollback-does-not-wait 7 $transactions/Transaction.cs 'return _passed is { Settled: var settled }' '@ && !BUG'
 mutate reader-does-not-wait 7 $transactions/Transaction.cs 'return AwaitPredecessorsAsync(settled, commit.Limit, cancellationToken);' \
   'if (BUG) return Task.FromResult<WriteResult>(new WriteResult.Done(default, [])); @'
-mutate error-from-lost-row - $transactions/DelegatedLocks.cs 'delegated.Passed is not null || ' '!BUG && @'
+mutate error-from-lost-row 0 $transactions/DelegatedLocks.cs 'delegated.Passed is not null || ' '!BUG && @'
 mutate group-outlives-suspension 4 $writer 'withPredecessors: isOnGroup' '@ && !BUG'
 mutate violation-in-group 4 $writer '_connection.HasForeignKeyViolation || ' '!BUG && @'
 mutate member-gets-later-time 1 Replication/Writes/BatchExecutor.cs 'timeMs ?? clock.Next' '(BUG ? null : timeMs) ?? clock.Next'
 mutate used-key-precedes 11 $writer '_writes.IsUsed(key)' '!BUG && @'
-mutate group-is-split - Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' '!BUG && @'
+mutate group-is-split 29 Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' '!BUG && @'
 mutate group-waits-for-idle 4 $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '((BUG ? 50 : 1) * @)'
 mutate heir-not-named 7 $transactions/CommitGroup.cs 'first.Position.Value, _holder)' 'first.Position.Value, BUG ? null : _holder)'
 mutate heir-before-group 4 Replication/Writes/WriteQueue.cs '(other.FollowsGroup || (!one.FollowsGroup && ' \
@@ -107,13 +107,13 @@ mutate lock-given-on-entry 16 $transactions/LeaderTransactions.cs 'AnswerExecute
   'AnswerExecuted(transaction, outcome, BUG && request.Statement is null ? null : entry);' \
   'waiting.Request!.Statement is null' '(BUG ? waiting.Request!.RequestsLock || waiting.Request.Resumption is not null : @)'
 mutate overtaken-holder-commits - $transactions/TransactionExecutor.cs '&& HasLostLock(start, point)' '&& !BUG @'
-mutate overtaken-heir-commits - $transactions/Transaction.cs 'isSettled && last <= (entry ?? granted)' 'BUG || @'
+mutate overtaken-heir-commits 27 $transactions/Transaction.cs 'isSettled && last <= (entry ?? granted)' 'BUG || @'
 
 # Broken rules where two features meet.
 mutate stale-rowid 1 Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' \
   'if (BUG) _ownsRowid &= _rowid is not null; else @'
 mutate violations-not-reset 1 Database/Writes/StatementExecutor.cs 'connection.ResetForeignKeyViolations();' 'if (!BUG) @'
-mutate offline-ignores-schema - Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' '@ && !BUG'
+mutate offline-ignores-schema 21 Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' '@ && !BUG'
 mutate offline-ignores-results 4 Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' '@ && !BUG'
 
 # Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.

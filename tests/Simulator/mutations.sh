@@ -2,8 +2,7 @@
 # Tests the simulator: for each deliberate bug in mutation-list.sh, some seed must fail that passes without the bug.
 #
 # Usage: tests/run.sh mutations [NAME...]
-# A mutation first tries the seed that found it last time. Those that are left share up to SEEDS others (default 200), beginning with FROM
-# (default 0).
+# A mutation first tries the seed that found it last time, and then up to SEEDS others (default 200), beginning with FROM (default 0).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/Support/need.sh
@@ -33,7 +32,7 @@ mutate() { # name seed file, and pairs of code and its replacement
   printf '%s\n' "$text" >"$file"
 }
 
-# Only this copy contains the bugs. The variable MUTATIONS turns some of them on when the simulator starts.
+# Only this copy contains the bugs. The variable MUTATION turns one of them on when the simulator starts.
 build_with_all_bugs() {
   git ls-files -z --cached --others --exclude-standard | tar --null --ignore-failed-read -cf - -T - | tar -xf - -C "$work/source"
   . tests/Simulator/mutation-list.sh
@@ -43,9 +42,9 @@ build_with_all_bugs() {
   cat >"$work/source/Clients/Data/Mutations.cs" <<'CODE'
 internal static class Mutations
 {
-    private static readonly HashSet<string> _selected = [.. Environment.GetEnvironmentVariable("MUTATIONS")!.Split(' ')];
+    private static readonly string? _selected = Environment.GetEnvironmentVariable("MUTATION");
 
-    public static bool Is(string name) => _selected.Contains(name);
+    public static bool Is(string name) => name == _selected;
 }
 CODE
   dotnet build tests/Full --nologo -v quiet -clp:NoSummary
@@ -55,48 +54,26 @@ CODE
 }
 
 # Prints the first line of the first failure, or nothing if all seeds pass. Fails if the simulator itself does not finish properly.
-simulate() { # mutations first-seed count
+simulate() { # mutation first-seed count
   local output
-  output=$(MUTATIONS=$1 DOTNET_TieredPGO=0 "$work/bin/DistDb.FullTests" simulate --from "$2" --seeds "$3" --until-failure 2>&1) ||
-    grep -m 1 '^Seed [0-9]* has failed' <<<"$output" ||
+  # The two failures of the watchdog depend on real time, so a busy machine could cause them without any bug.
+  output=$(MUTATION=$1 DOTNET_TieredPGO=0 "$work/bin/DistDb.FullTests" simulate --from "$2" --seeds "$3" --until-failure 2>&1) ||
+    grep -m 1 '^Seed [0-9]* has failed' <<<"$output" | grep -v -e 'An event does not end' -e 'waits without the runtime' ||
     { printf '%s: the simulator ended without a result:\n%s\n' "$1" "$(tail -n 20 <<<"$output")" >&2; return 1; }
 }
 
-# Runs one seed with some bugs. If it fails, halves them until it is clear which of them it finds.
-try_seed() { # seed name...
-  local failure half=$((($# - 1) / 2))
-  failure=$(simulate "${*:2}" "$1" 1) || return 0
-  [[ -n $failure ]] || return 0
-  if (($# > 2)); then
-    try_seed "$1" "${@:2:half}"
-    try_seed "$1" "${@:2+half}"
-  else
-    echo "$1" | tee "$last_seeds/$2" >"$work/found/$2"
-    echo "$2: ${failure:0:200}"
-  fi
-}
-
-try_last_seed() { # name
-  local seed
-  seed=$(cat "$last_seeds/$1" 2>/dev/null || echo "${listed_seeds[$1]}")
-  [[ $seed == - ]] || try_seed "$seed" "$1"
-}
-
-# Most seeds find none of the rare bugs, and a separate search for each would take hours. So all missing bugs are turned on together.
-search() { # name...
-  local seed=${FROM:-0} end=$((${FROM:-0} + ${SEEDS:-200})) name missing failure
-  for (( ; seed < end; seed++)); do
-    missing=()
-    for name in "$@"; do
-      [[ -e $work/found/$name ]] || missing+=("$name")
-    done
-    ((${#missing[@]} > 0)) || return 0
-    echo "Searching for ${#missing[@]} bugs from seed $seed on ..."
-    failure=$(simulate "${missing[*]}" "$seed" $((end - seed)))
-    [[ -n $failure ]] || return 0
-    read -r _ seed _ <<<"$failure"
-    try_seed "$seed" "${missing[@]}"
+# Each bug needs a search of its own. Many bugs change the order of events even where they do no harm, so a seed that fails with several
+# of them usually passes with each one alone.
+search() { # name
+  local failure= seed
+  for seed in $({ cat "$last_seeds/$1" 2>/dev/null || true; echo "${listed_seeds[$1]}"; } | uniq); do
+    [[ $seed == - || -n $failure ]] || failure=$(simulate "$1" "$seed" 1) || return 0
   done
+  [[ -n $failure ]] || failure=$(simulate "$1" "${FROM:-0}" "${SEEDS:-200}") || return 0
+  [[ -n $failure ]] || { echo "$1: NOT FOUND in ${SEEDS:-200} seeds"; return; }
+  read -r _ seed _ <<<"$failure"
+  echo "$seed" >"$work/found/$1"
+  echo "$1: ${failure:0:200}"
 }
 
 check_without_bug() { # seed
@@ -119,8 +96,7 @@ on_all_cores() { # function argument...
 
 build_with_all_bugs "$@"
 (($# > 0)) || set -- "${names[@]}"
-on_all_cores try_last_seed "$@"
-search "$@"
+on_all_cores search "$@"
 mapfile -t seeds < <(cat "$work"/found/* 2>/dev/null | sort -nu)
 on_all_cores check_without_bug "${seeds[@]}"
 
@@ -128,6 +104,7 @@ found_count=0
 for name in "$@"; do
   if seed=$(cat "$work/found/$name" 2>/dev/null) && [[ ! -e $work/unsound-$seed ]]; then
     found_count=$((found_count + 1))
+    echo "$seed" >"$last_seeds/$name"
     [[ $seed == "${listed_seeds[$name]}" ]] || echo "To save other machines the search, give $name the seed $seed in mutation-list.sh."
   else
     echo "The simulator has missed $name."
