@@ -70,8 +70,24 @@ need_chromium() {
   export CHROMIUM
 }
 
+# Installs programs that Debian 12 lacks from conda-forge, unless an earlier run has done so, and adds them to the PATH.
+need_conda_packages() { # folder-name package...
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/$1
+  if [[ ! -e $prefix/installed ]]; then
+    has micromamba || cannot_run "This suite requires ${*:2}, or micromamba to install that."
+    rm -rf "$prefix"
+    micromamba create -q -y -p "$prefix" -c conda-forge "${@:2}"
+    touch "$prefix/installed"
+  fi
+  PATH=$prefix/bin:$PATH
+}
+
+need_npm() {
+  has_npm || cannot_run "$0 requires npm with Node.js 20.19 or newer."
+}
+
 # Installs the npm packages of a folder, unless they are up to date. npm writes its own lock file last.
 need_npm_packages() { # folder
-  has_npm || cannot_run "$0 requires npm with Node.js 20.19 or newer."
+  need_npm
   [[ $1/node_modules/.package-lock.json -nt $1/package-lock.json ]] || (cd "$1" && npm ci --silent --no-fund --no-audit --ignore-scripts)
 }

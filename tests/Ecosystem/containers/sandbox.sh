@@ -4,7 +4,7 @@
 
 # Tools and images are kept outside the project, because the formatter also searches ignored folders, and did not finish with them.
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/distdb-containers
-PATH=$cache/tools/bin:$PATH:/usr/sbin:/sbin
+PATH=$PATH:/usr/sbin:/sbin
 controllers=(cpu cpuacct cpuset memory devices freezer blkio pids)
 
 fail() {
@@ -133,11 +133,10 @@ run_suite() { # function arguments...
 
   ((EUID == 0)) || cannot_run "This suite requires root. Run it in a virtual machine."
   [[ -d /sys/fs/cgroup/memory ]] || cannot_run "This suite requires cgroup v1. Boot with systemd.unified_cgroup_hierarchy=0."
-  has micromamba && has_npm || cannot_run "This suite requires micromamba, and npm with Node.js 20.19 or newer."
+  need_npm
   need dockerd=docker.io iptables=iptables debootstrap=debootstrap ip=iproute2 conntrack=conntrack curl=curl jq=jq openssl=openssl \
     gcc=build-essential /usr/lib/cni/bridge=containernetworking-plugins
-  [[ -x $cache/tools/bin/helm ]] || micromamba create -q -y -p "$cache/tools" -c conda-forge \
-    docker-compose kubernetes-{server,node,client}=1.34 kubernetes-helm etcd coredns
+  need_conda_packages distdb-containers/tools docker-compose kubernetes-{server,node,client}=1.34 kubernetes-helm etcd coredns
   work=$(mktemp -d)
   export work
   if [[ ${2:-} != --no-build ]]; then

@@ -7,10 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 
 if ! node -e 'const [a, b] = process.versions.node.split("."); process.exit(a > 22 || (a == 22 && b >= 17) ? 0 : 1)'; then
-  has micromamba || cannot_run "This suite requires npm with Node.js 22.17 or newer, or micromamba to install it."
-  newer=${XDG_CACHE_HOME:-$HOME/.cache}/distdb-node
-  [[ -x $newer/bin/node ]] || micromamba create -q -y -p "$newer" -c conda-forge 'nodejs>=22.17,<23'
-  PATH=$newer/bin:$PATH
+  need_conda_packages distdb-node 'nodejs>=22.17,<23'
 fi
 need_npm_packages .
 

@@ -23,7 +23,7 @@ fail() {
 [[ ! -e /var/lib/distdb && ! -e /etc/distdb ]] ||
   cannot_run "/var/lib/distdb or /etc/distdb exists and would be deleted. Use another machine."
 runtime=linux-$([[ $(dpkg --print-architecture) = arm64 ]] && echo arm64 || echo x64)
-need file=file zip=zip unzip=unzip
+need file=file man=man-db zip=zip unzip=unzip
 [[ ${1:-} = --no-build ]] || packaging/build.sh
 
 version=$(dotnet msbuild DistDb.csproj -getProperty:Version)
@@ -108,13 +108,11 @@ check_mode /etc/distdb/distdb.env "root:distdb 640"
 # Containers often do not install documentation.
 changed=$(dpkg --verify distdb | grep -v /usr/share/doc || true)
 [[ -z $changed ]] || fail "installed files differ from the package: $changed"
-if command -v man >/dev/null; then
-  dpkg-deb --fsys-tarfile "$package" | tar -xO ./usr/share/man/man1/distdb.1.gz | gunzip >"$work/distdb.1"
-  warnings=$(LC_ALL=C.UTF-8 MANWIDTH=120 man --warnings -E UTF-8 -l "$work/distdb.1" 2>&1 >"$work/page") ||
-    fail "the manual page cannot be displayed: $warnings"
-  [[ -z $warnings ]] || fail "the manual page has errors: $warnings"
-  grep -q 'distdb restore' "$work/page" || fail "the manual page does not contain distdb restore."
-fi
+dpkg-deb --fsys-tarfile "$package" | tar -xO ./usr/share/man/man1/distdb.1.gz | gunzip >"$work/distdb.1"
+warnings=$(LC_ALL=C.UTF-8 MANWIDTH=120 man --warnings -E UTF-8 -l "$work/distdb.1" 2>&1 >"$work/page") ||
+  fail "the manual page cannot be displayed: $warnings"
+[[ -z $warnings ]] || fail "the manual page has errors: $warnings"
+grep -q 'distdb restore' "$work/page" || fail "the manual page does not contain distdb restore."
 distdb --version | sed 's/^/    /'
 distdb --version | grep -q "^distdb $version\$" || fail "the installed program has another version."
 # SQLite's library uses libm without declaring it. Without LD_BIND_NOW, only a statement that calls such a function would fail.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests backups and the log archive with real object stores and a cluster of two nodes: s3rver, which has neither conditional writes nor
-# checksums, and moto, if it is installed (pip install 'moto[server]'). Requires jq, and npm with Node.js 20.19 or newer.
+# checksums, and moto. Requires jq, npm with Node.js 20.19 or newer, and moto's server or micromamba, which then installs it.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/Support/free-port.sh
@@ -110,6 +110,5 @@ export AWS_ENDPOINT_URL_S3=http://127.0.0.1:$port AWS_ACCESS_KEY_ID=S3RVER AWS_S
 export DISTDB_BACKUP_TO=s3://distdb/backups DISTDB_ARCHIVE=s3://distdb/log DISTDB_ARCHIVE_EVERY=1s
 
 test_store s3rver tests/Ecosystem/s3/node_modules/.bin/s3rver -d "$folder/s3rver" -a 127.0.0.1 -p "$port"
-if command -v moto_server >/dev/null; then
-  test_store moto moto_server -H 127.0.0.1 -p "$port"
-fi
+has moto_server || need_conda_packages distdb-moto moto
+test_store moto moto_server -H 127.0.0.1 -p "$port"
