@@ -8,6 +8,14 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/Support/need.sh
 
+commit=$(git rev-parse HEAD)
+results=$state_folder/release/$commit
+mkdir -p "$results"
+
+# A suite may have found a bug just before an interruption. With other seeds, its second run could pass.
+[[ -s $results/seed ]] || echo $((RANDOM << 15 | RANDOM)) >"$results/seed"
+seed=$(<"$results/seed")
+
 declare -A lanes commands
 names=()
 suite() { # lane name [arguments of tests/run.sh, if they are more than the name]
@@ -17,10 +25,10 @@ suite() { # lane name [arguments of tests/run.sh, if they are more than the name
 }
 
 # These suites check how long requests take, so they run one after the other.
-suite alone large
-suite alone soak "soak 6"
-suite alone tenants "fuzz tenants --seconds 300"
-suite alone fuzz "fuzz 30000"
+suite alone large "large --seed $seed"
+suite alone soak "soak 6 --seed $seed"
+suite alone tenants "fuzz tenants --seconds 300 --seed $seed"
+suite alone fuzz "fuzz 30000 --seed $seed"
 suite alone overload
 # It calls dpkg, which fails if another suite is installing its packages.
 suite alone packages
@@ -49,10 +57,10 @@ suite second kubernetes
 # The simulators use virtual time, so their two lanes run from the start, whenever the other suites leave a processor idle. The seeds of
 # "coverage" are new ones too, so it adds to the search. Raft's seeds from 1,000,000 on also write log files, and are much slower.
 suite idle-first mutations
-suite idle-second raft "simulate raft --from $((RANDOM % 99 * 10000)) --seeds 10000"
-suite idle-second raft-files "simulate raft --from $((1000000 + RANDOM * 1000)) --seeds 200"
-suite idle-second coverage "coverage $((RANDOM * 1000))"
-suite idle-second simulate "simulate --from $((RANDOM * 1000)) --seeds 50"
+suite idle-second raft "simulate raft --from $((seed % 99 * 10000)) --seeds 10000"
+suite idle-second raft-files "simulate raft --from $((1000000 + seed)) --seeds 200"
+suite idle-second coverage "coverage $seed"
+suite idle-second simulate "simulate --from $((seed / 100 * 100 + 200)) --seeds 50"
 
 # As in CI. Only the release builds the projects in tests/Ecosystem, so nothing else would analyze their code.
 export StrictBuild=true
@@ -88,8 +96,11 @@ run_suite() { # name
   [[ ${lanes[$1]} != idle-* ]] || priority=("${when_idle[@]}")
   read -ra arguments <<<"${commands[$1]}"
   echo "==> ${commands[$1]}"
-  timeout --kill-after 1m "$time_limit" "${priority[@]}" tests/run.sh "${arguments[@]}" >"$results/$1.log" 2>&1 </dev/null {lock}>&- &
+  timeout --kill-after 1m "$time_limit" "${priority[@]}" tests/run.sh "${arguments[@]}" >>"$results/$1.log" 2>&1 </dev/null {lock}>&- &
   wait $! || status=$?
+  # "timeout" leads a process group. Whatever a suite has left running in it would disturb the next one.
+  kill -KILL -- -$! 2>/dev/null || true
+  ((status != 124)) || echo "The suite was stopped at its time limit." >>"$results/$1.log"
   case $status in
     0) result=passed ;;
     "$cannot_run_status") result="not run" ;;
@@ -132,6 +143,10 @@ stop_jobs() {
 
 print_table() {
   local name result seconds command status=0
+  # On a build server, the logs disappear with the machine.
+  for name in "${selected[@]}"; do
+    [[ $(result_of "$name") != FAILED ]] || tail -v -n 150 "$results/$name.log" | cut -c 1-400
+  done
   printf '\nCommit %s, with the logs in %s\n\n' "${commit:0:8}" "$results"
   for name in "${selected[@]}"; do
     IFS=$'\t' read -r result seconds command 2>/dev/null <"$results/$name.result" || result="not run" seconds=0 command=${commands[$name]}
@@ -149,17 +164,14 @@ for name in "${selected[@]}"; do
   [[ -v lanes[$name] ]] || { echo "There is no suite $name in a release. Its suites are: ${names[*]}" >&2; exit 2; }
 done
 
-commit=$(git rev-parse HEAD)
 is_unchanged || { echo "Results belong to a commit, but there are uncommitted changes. Commit or stash them first." >&2; exit 2; }
-results=$state_folder/release/$commit
-mkdir -p "$results"
 exec {lock}>"$results/lock"
 flock --nonblock "$lock" || { echo "The suites of this commit are already running in another process." >&2; exit 2; }
 trap 'stop_jobs; print_table || true; exit 130' INT TERM HUP
 
 if is_any_due; then
-  # Once and beforehand, because two lanes must not build the same project at the same time. The compiler's server outlives the build, so
-  # it must not inherit the lock.
+  # Once and beforehand, because two lanes must not compile the same project at the same time. The compiler's server outlives the build,
+  # so it must not inherit the lock.
   echo "==> Building the tests and the native executable"
   need "${full_test_programs[@]}" || exit 1
   packaging/fast-gc.sh dotnet build tests/Full --nologo -v quiet -clp:NoSummary {lock}>&-

@@ -5,8 +5,8 @@
 #   --install                  install missing Debian packages, instead of printing the command for that
 #
 #   full [--filter TEXT]       the integration and system tests, or those whose names contain the text
-#   large [--longest] [--filter TEXT]
-#                              all C# tests in their large form, with a new seed or DISTDB_TEST_SEED; a filter selects from "full"
+#   large [--longest] [--seed N] [--filter TEXT]
+#                              all C# tests in their large form, by default with a new seed; a filter selects from "full"
 #   simulate, simulate raft, soak, endurance, overload, fuzz, fuzz tenants
 #                              random search; each has --help
 #   mutations, coverage        whether the simulator finds deliberate bugs, and which lines it reaches
@@ -78,10 +78,11 @@ case $suite in
     ;;
   large)
     [[ ${1:-} != --longest ]] || { export LONGEST_TESTS=yes; shift; }
+    [[ ${1:-} != --seed || $# -lt 2 ]] || { DISTDB_TEST_SEED=$2; shift 2; }
     [[ $# == 0 || ($# == 2 && $1 == --filter) ]] || wrong_usage
     full_test_programs+=(pg_ctl=postgresql)
     export DISTDB_TEST_SEED=${DISTDB_TEST_SEED:-$((RANDOM << 15 | RANDOM))}
-    (($# > 0)) || { need_mounts; need "${full_test_programs[@]}"; fails_skips=true; }
+    (($# > 0)) || { need_mounts; need_npm; need "${full_test_programs[@]}"; fails_skips=true; }
     . tests/Support/phases.sh
     if (($# == 0)); then
       need_native

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../../.."
 need curl=curl
 
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+trap 'jobs -p | xargs -r kill; wait; rm -rf "$work"' EXIT
 # The scripts must also work behind a symbolic link, such as /tmp on macOS.
 ln -s "$PWD" "$work/clone"
 cd "$work/clone"
@@ -43,7 +43,9 @@ for tutorial in "$work/demonstration.md" docs/tutorials/*.md; do
   for i in 0 1 2; do
     script=$(sed -E "s/\b808$i\b/$((TODO_NODE_PORT + i))/g; s/\b500$i\b/$((TODO_PORT + i))/g" <<<"$script")
   done
-  # "timeout" gives the shell its own process group, so the trap stops only what the tutorial has started.
-  DISTDB_BASE_PORT=$TODO_NODE_PORT timeout 1200 bash -eo pipefail -c "trap 'kill 0' ERR; $script" </dev/null
+  # "timeout" gives the shell its own process group, so the trap stops only what the tutorial has started. A signal for this
+  # script does not reach that group, so the script passes it on when it ends.
+  DISTDB_BASE_PORT=$TODO_NODE_PORT timeout 1200 bash -eo pipefail -c "trap 'kill 0' ERR; $script" </dev/null &
+  wait $!
 done
 echo "The installation and the tutorials work."
