@@ -26,11 +26,11 @@ mutate snapshot-reads-not-checked 36 Database/Writes/DatabaseWriter.cs 'transact
 
 # Broken promises of members, disks, readiness and retries.
 mutate founder-does-not-listen - Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
-mutate hanging-disk-leads - Disk/DiskWatch.cs 'bool IsHanging =>' '@ BUG ? false :'
+mutate hanging-disk-leads 22 Disk/DiskWatch.cs 'bool IsHanging =>' '@ BUG ? false :'
 mutate ready-without-vote 1 Replication/Status/NodeReadiness.cs '&& !availability.AwaitsVote' '&& (BUG || !availability.AwaitsVote)'
 mutate ready-while-behind 1 Replication/Status/NodeReadiness.cs '&& trips.AreInTime;' '&& (BUG || trips.AreInTime);'
 mutate read-joins-round 2 Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
-mutate refusal-without-tombstone - ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
+mutate refusal-without-tombstone 39 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
 mutate failed-key-unused 1 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!BUG && @'
 
 # Broken rules of leases.
