@@ -18,11 +18,19 @@ internal static class ProtocolVersion
     /// <summary>The version of release 0.6.</summary>
     public const int Release06 = 19;
 
-    /// <summary>The oldest version that this node can work with.</summary>
+    /// <summary>The version of release 0.7.</summary>
+    public const int Release07 = 20;
+
+    /// <summary>The oldest version whose log entries and data this node can work with.</summary>
     public const int Oldest = Release05;
 
+    /// <summary>
+    /// The version that a peer must support. An older node would write to its copy of our files without updating the checksums.
+    /// </summary>
+    public const int OldestPeer = Release07;
+
     /// <summary>The version of this node.</summary>
-    public const int Current = Release06;
+    public const int Current = Release07;
 
     /// <summary>
     /// Gate: FTS5 tables with <c>contentless_delete</c> forget their pending rows at each commit. Before, what they stored
@@ -53,6 +61,9 @@ internal static class ProtocolVersion
 
     /// <summary>Gate: an entry can contain a <see cref="ChangePurge"/>.</summary>
     public const int ChangePurges = Release06;
+
+    /// <summary>Gate: the master adds the checksums to a file before it stages that file for a restore or import.</summary>
+    public const int PageChecksums = Release07;
 }
 
 /// <summary>
@@ -64,6 +75,6 @@ internal sealed class OutdatedDataException(string subject)
     : IOException($"{subject} uses the protocol of DistDb 0.4, which is no longer supported. No data was changed. To upgrade, {Advice}.")
 {
     /// <summary>How to convert such a cluster, as a clause. The short log makes its nodes delete the old entries.</summary>
-    public const string Advice =
+    private const string Advice =
         "first run all nodes of the cluster for a minute with DistDb 0.5.0, with --log-tail 1 and without --postpone-upgrade";
 }

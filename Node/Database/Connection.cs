@@ -126,7 +126,10 @@ internal sealed unsafe class Connection : IDisposable
             {
                 if (new FileInfo(path) is not { Exists: true, Length: > 0 })
                 {
-                    // Free pages can then be returned to the operating system. This is possible only in a new file.
+                    // Both are possible only in a new file. The second lets it return free pages to the operating system.
+                    const int ReserveBytes = 38;
+                    var reservedBytes = PageChecksum.Bytes;
+                    _ = Sqlite.sqlite3_file_control(_handle, null, ReserveBytes, &reservedBytes);
                     RunInternal("PRAGMA auto_vacuum = INCREMENTAL");
                 }
 
@@ -379,6 +382,16 @@ internal sealed unsafe class Connection : IDisposable
         error?.Throw();
     }
 
+    /// <summary>Throws if the last statement has met a damaged page, whatever result SQLite has made of that.</summary>
+    /// <exception cref="StorageFailedException">It has.</exception>
+    public void ThrowIfChecksumWasWrong()
+    {
+        if (CountedVfs.TakeWrongChecksum(_file))
+        {
+            throw StorageFailed(CountedVfs.WrongChecksum);
+        }
+    }
+
     /// <summary>Interrupts running statements. Thread safe.</summary>
     public void Interrupt() => Sqlite.sqlite3_interrupt(_handle);
 
@@ -413,6 +426,7 @@ internal sealed unsafe class Connection : IDisposable
         Limit.Arm();
         var code = Sqlite.Step(handle);
         Limit.Disarm();
+        ThrowIfChecksumWasWrong();
         var failure = code switch
         {
             Sqlite3.Done => Limit.Exceeded,
@@ -542,6 +556,7 @@ internal sealed unsafe class Connection : IDisposable
     public StorageFailedException InternalFailed(int code)
     {
         SqlFunction.ThrowIfBug(code);
+        code = CountedVfs.TakeWrongChecksum(_file) ? CountedVfs.WrongChecksum : code;
         var said = ErrorMessage;
         var hasLeakedStatement = code == SqliteErrors.Busy && said.EndsWith("SQL statements in progress", StringComparison.Ordinal);
         if (!(SqliteErrors.BlamesStatement(code) || hasLeakedStatement) || _isInspecting)
@@ -593,6 +608,11 @@ internal sealed unsafe class Connection : IDisposable
                 said +=
                     ", because the process has reached its limit of open files: raise it (ulimit -n, or LimitNOFILE= in a systemd unit)";
             }
+        }
+
+        if ((_file != 0 && CountedVfs.TakeWrongChecksum(_file)) || code == CountedVfs.WrongChecksum)
+        {
+            return StorageFailedException.WrongChecksum(Path);
         }
 
         return new(
@@ -699,6 +719,7 @@ internal sealed unsafe class Connection : IDisposable
             var said = code is Sqlite3.Ok or Sqlite3.Row or Sqlite3.Done ? null : ErrorMessage;
             _ = Sqlite.sqlite3_finalize(statement);
             SqlFunction.ThrowIfBug(code);
+            ThrowIfChecksumWasWrong();
             return said is null || SqliteErrors.BlamesStatement(code) || Limit.IsReached ? said : throw StorageFailed(code, said);
         }
     }

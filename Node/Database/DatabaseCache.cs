@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Runtime.ExceptionServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Reads;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
@@ -236,7 +237,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             var path = PathOf(name);
             var stamp = FileStamp.Of(path);
             var isUsable = stamp.ByteCount <= bytesMax && stamp == (closed?.Stamp ?? stamp) && !File.Exists(path + "-wal");
-            return isUsable && DatabaseFile.ReadPosition(path).Index == index ? File.ReadAllBytes(path) : null;
+            var bytes = isUsable && DatabaseFile.ReadPosition(path).Index == index ? File.ReadAllBytes(path) : null;
+            return bytes is not null && PageChecksum.IsValidFile(bytes) ? bytes : null;
         }
         catch (Exception e) when (e is StorageFailedException or IOException)
         {

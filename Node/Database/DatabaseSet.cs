@@ -212,7 +212,8 @@ internal sealed class DatabaseSet : IDisposable
     /// <param name="baseIndex">The log has all entries after this one.</param>
     /// <param name="mayRenewHistory">Whether a missing query history is created again, which makes it differ from other nodes'. Otherwise,
     /// a missing history is damage.</param>
-    /// <param name="mayLack">Whether a database whose file cannot be used becomes <see cref="Missing"/>. If not, it is an error.</param>
+    /// <param name="mayLack">Whether a database whose file cannot be used becomes <see cref="Missing"/>. If not, it is an error,
+    /// unless only a checksum is wrong. That file stays in place, and each use of it fails.</param>
     /// <param name="findChanged">Returns the files that the log changes after an entry; null for all.</param>
     /// <returns>Whether the query history was missing and was created again. Entries that are still in the log will be added to
     /// it.</returns>
@@ -250,8 +251,13 @@ internal sealed class DatabaseSet : IDisposable
         Missing.EndExpecting();
         return survey.IsHistoryRenewed;
 
-        void OnDamage(string name, StorageFailedException error) =>
-            Missing.SetAside(name, mayLack || Missing.IsAwaited(name) ? DescribeDamage(error) : throw error);
+        void OnDamage(string name, StorageFailedException error)
+        {
+            if (mayLack || !error.IsOfChecksum)
+            {
+                Missing.SetAside(name, mayLack || Missing.IsAwaited(name) ? DescribeDamage(error) : throw error);
+            }
+        }
     }
 
     /// <summary>Begins a log entry.</summary>
@@ -628,7 +634,7 @@ internal sealed class DatabaseSet : IDisposable
                 {
                     _databases.LeaseForWriting(_mainName).Dispose();
                 }
-                catch (Exception e) when (SurvivesInMain(e))
+                catch (Exception e) when ((!mayLack && e is StorageFailedException { IsOfChecksum: true }) || SurvivesInMain(e))
                 {
                     // Like any other database, it is opened again at its next use, and only that fails.
                 }

@@ -1,3 +1,4 @@
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Disk;
 
@@ -50,6 +51,18 @@ internal sealed class StorageFailedException(
     /// <summary>Whether only SQLite's result code says that the file is damaged. Some statements get that code in an intact file.</summary>
     public bool IsSuspicion { get; init; }
 
-    /// <summary>Whether the file is damaged (SQLITE_CORRUPT, SQLITE_NOTADB), so that a copy from another node can replace it.</summary>
-    public bool IsDamage => isDamage || (!IsInternalError && (SqliteCode & 0xff) is SqliteErrors.Corrupt or SqliteErrors.NotADatabase);
+    /// <summary>Whether a page had a wrong checksum. Unlike other damage, that says nothing about the file's other pages.</summary>
+    public bool IsOfChecksum => SqliteCode == CountedVfs.WrongChecksum;
+
+    /// <summary>Whether the file is damaged, so that a copy from another node can replace it.</summary>
+    public bool IsDamage =>
+        isDamage || IsOfChecksum || (!IsInternalError && (SqliteCode & 0xff) is SqliteErrors.Corrupt or SqliteErrors.NotADatabase);
+
+    /// <summary>Creates the exception for a page with a wrong checksum.</summary>
+    /// <param name="path">The database file, also if the page is in its write-ahead log.</param>
+    public static StorageFailedException WrongChecksum(string path)
+    {
+        const string Reason = "a page has a wrong checksum, because the disk or another program has changed it";
+        return new($"The database {path} is damaged: {Reason}.", CountedVfs.WrongChecksum, Reason) { Path = path };
+    }
 }

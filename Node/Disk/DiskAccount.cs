@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using DistDb.Node.Platform;
 
@@ -27,6 +28,7 @@ internal sealed class DiskAccount : IDisposable
     private static ImmutableList<DiskAccount> _open = [];
 
     private readonly Lock _lock = new();
+    private readonly ConcurrentDictionary<string, bool> _damaged = [];
     private readonly string _owner;
     private long _freeBytes = DiskRoom.UnknownBytes;
     private long _capacityBytes = DiskRoom.UnknownBytes;
@@ -86,6 +88,9 @@ internal sealed class DiskAccount : IDisposable
     /// <summary>The size of all files in which statements sort or keep temporary tables, in bytes.</summary>
     public long SortingBytes => Interlocked.Read(ref _sortingBytes);
 
+    /// <summary>The full paths of the files in which a page has had a wrong checksum, sorted.</summary>
+    public IReadOnlyList<string> DamagedFiles => _damaged.IsEmpty ? [] : [.. _damaged.Keys.Order(StringComparer.Ordinal)];
+
     /// <summary>Whether writes can wait for room: not while the node starts or stops.</summary>
     public bool AllowsWaits => !_stopping.IsCancellationRequested;
 
@@ -101,6 +106,13 @@ internal sealed class DiskAccount : IDisposable
         ImmutableInterlocked.Update(ref _open, open => open.Add(account));
         return account;
     }
+
+    /// <summary>Notes that the disk has returned a page of a file with a wrong checksum.</summary>
+    /// <param name="path">The file, as a full path.</param>
+    public void NoteDamage(string path) => _damaged[path] = true;
+
+    /// <summary>Reverses <see cref="NoteDamage"/>, because the file was replaced or deleted.</summary>
+    public void ForgetDamage(string path) => _damaged.TryRemove(Path.GetFullPath(path), out _);
 
     /// <summary>The account of a file: the one with the innermost folder that contains it, or <see cref="None"/>.</summary>
     public static DiskAccount Of(string path)

@@ -33,10 +33,14 @@ internal sealed partial class InternalErrors(DatabaseSet databases, ILogger logg
             _ => error.InnerException is not { } cause || IsBug(cause),
         };
 
-    /// <summary>Logs a bug, and gives up the connection that it may have left in any state. Needs the database's lane.</summary>
+    /// <summary>Gives up a connection that a bug or a damaged page may have left in any state, and logs a bug. Needs its lane.</summary>
     public void Contain(string database, Exception error)
     {
-        Log(database, error);
+        if (IsBug(error))
+        {
+            Log(database, error);
+        }
+
         databases.Abandon(database);
     }
 

@@ -44,6 +44,9 @@ internal sealed class NodeAvailability(
     /// <inheritdoc cref="FileHealth.IsStoppedByBug"/>
     public bool IsStoppedByBug(string database) => health.Of(database).IsStoppedByBug;
 
+    /// <inheritdoc cref="FileHealth.HasDamagedPage"/>
+    public bool HasDamagedPage(string database) => health.Of(database).HasDamagedPage;
+
     public Failure? Refusal(string? database) =>
         !health.CanServe(database) ? Unavailable(database)
         : AwaitsRestore ? Restoring

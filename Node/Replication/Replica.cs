@@ -75,6 +75,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 PostponesUpgrade = options.Maintenance.PostponesUpgrade,
             };
             SnapshotInstallation.Recover(folder, Log);
+            new ChecksumUpgrade(folder, databaseOptions.Extensions, time, logger).Run(Log);
             Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
             Databases.Missing.NextQuarantine = () => DatabaseQuarantine.NextFolder(folder, time.GetUtcNow());
             var errors = new InternalErrors(Databases, logger);
@@ -131,7 +132,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 runtime
             );
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
-            Damage = new(Id, Databases, Verifier, Directory, transport, Reports, time);
             var replayed = new LocalReplayResults(Position, Health, Copies);
             Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, runtime, logger);
             Archiver = options.Log.Archive is { } archive
@@ -200,6 +200,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 options,
                 logger
             );
+            Damage = new(Id, Databases, Files.Disk, Health, Repair, Verifier, Directory, transport, Reports, time);
             var resolver = new DivergenceResolver(
                 Id,
                 replayed,
@@ -326,6 +327,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 entries,
                 divergent,
                 Repair,
+                Damage,
+                Health,
                 snapshots,
                 _retention,
                 errors
@@ -534,6 +537,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         Files.Sweep(Log, Raft, Outbox);
         Receiver.Sweep();
         _sender.Sweep();
+        Damage.Sweep();
         Requests.Sweep();
         _retention.Sweep();
         Copies.Sweep();

@@ -90,14 +90,14 @@ internal sealed class LogFile : IDisposable
     /// <inheritdoc cref="LogHeader.Format"/>
     public long Format => _header.Format;
 
-    /// <summary>Changes to <see cref="LogHeader.NewestFormat"/> if necessary, and syncs that.</summary>
+    /// <summary>Changes to a newer format if necessary, and syncs that.</summary>
     /// <inheritdoc cref="Append" path="/exception"/>
-    public void RaiseFormat()
+    public void RaiseFormat(long format)
     {
-        if (Format < LogHeader.NewestFormat)
+        if (Format < format)
         {
             BeginWrite();
-            _header = _header with { Format = LogHeader.NewestFormat };
+            _header = _header with { Format = format };
             UpdateHeader();
             _file.Sync();
             _isWritable = true;

@@ -15,11 +15,14 @@ namespace DistDb.Node.Storage;
 /// <param name="End">All records before this position were synced. More may follow.</param>
 internal readonly record struct LogHeader(long Generation, long Salt, long Start, long End)
 {
-    /// <summary>The format of a log whose cluster has changed to the protocol of DistDb 0.6, which 0.5 must refuse.</summary>
-    public const long NewestFormat = 9;
+    /// <summary>The format of a log whose cluster has changed to this release's protocol, which the previous release must refuse.</summary>
+    public const long NewestFormat = ChecksumFormat;
 
-    /// <summary>The format of a new log, and the newest one that DistDb 0.5 reads.</summary>
-    public const long CompatibleFormat = 8;
+    /// <summary>The format of a new log. Usually the previous release can read it, but this release has no way back.</summary>
+    public const long CompatibleFormat = ChecksumFormat;
+
+    /// <summary>The first format of a node whose databases have checksums. DistDb 0.6 would write pages without updating them.</summary>
+    public const long ChecksumFormat = 10;
 
     /// <summary>The oldest format that can be read. A log of DistDb 0.5 has it until the node has learned its cluster's protocol.</summary>
     public const long OldestFormat = 7;

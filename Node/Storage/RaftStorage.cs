@@ -53,6 +53,9 @@ internal sealed class RaftStorage : ILogStore, IDisposable
     /// <summary>The account of its disk.</summary>
     public DiskAccount Disk { get; }
 
+    /// <inheritdoc cref="LogHeader.Format"/>
+    public long Format => _file.Format;
+
     /// <summary>The last written term and vote.</summary>
     public HardState HardState => State.HardState;
 
@@ -235,11 +238,11 @@ internal sealed class RaftStorage : ILogStore, IDisposable
 
     /// <summary>Makes the previous release refuse this log. On disk on return. Call it on the thread of <see cref="Append"/>.</summary>
     /// <exception cref="RaftStorageException">The disk failed.</exception>
-    public void RaiseFormat()
+    public void RaiseFormat(long format = LogHeader.NewestFormat)
     {
         try
         {
-            _file.RaiseFormat();
+            _file.RaiseFormat(format);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -110,11 +110,11 @@ internal sealed record PeerIdentity
             return PeerHandshake.OtherVersion(other.Protocol);
         }
 
-        // A node with a history has checked its own data. It must accept such a peer, because 0.5.0 also reports that version while it
-        // replaces its damaged files.
-        if (!self.HasHistory && other.ClusterId != Guid.Empty && other.ClusterProtocol < ProtocolVersion.Oldest)
+        if (other.Protocol < ProtocolVersion.OldestPeer)
         {
-            return $"the cluster of node {other.Node} still uses the protocol of DistDb 0.4; {OutdatedDataException.Advice}";
+            // The older node logs this text too, so it does not say "this node".
+            return $"node {other.Node} runs DistDb {other.Version}, which cannot work with node {self.Node}, because its database files "
+                + $"have no checksums; stop all nodes, and then start each with the version of node {self.Node}, on the same directory";
         }
 
         if (other.ClusterSize != self.ClusterSize && !(self.HasHistory || other.HasHistory || self.IsJoining || other.IsJoining))

@@ -160,7 +160,7 @@ internal static class ImportTool
     /// <param name="path">The user's file.</param>
     private static void RequireTable(string made, string path)
     {
-        using var connection = PlainSqlite.Open(made);
+        using var connection = PlainSqlite.Open(made, isForeign: true);
         if (
             PlainSqlite.Texts(connection, @"SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'")
             is []

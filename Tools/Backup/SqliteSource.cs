@@ -31,7 +31,7 @@ internal static class SqliteSource
                 CopyFiles(source, copy);
             }
 
-            using var connection = PlainSqlite.Open(copy);
+            using var connection = PlainSqlite.Open(copy, isForeign: true);
             PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
             return copy;
         }
@@ -55,8 +55,8 @@ internal static class SqliteSource
 
         try
         {
-            using var from = PlainSqlite.Open($"{PlainSqlite.UriOf(source)}?readonly_shm=1", SqliteOpenMode.ReadOnly);
-            using var to = PlainSqlite.Open(copy);
+            using var from = PlainSqlite.Open($"{PlainSqlite.UriOf(source)}?readonly_shm=1", SqliteOpenMode.ReadOnly, isForeign: true);
+            using var to = PlainSqlite.Open(copy, isForeign: true);
             PlainSqlite.Run(from, $"PRAGMA busy_timeout = {BusyTimeoutMs}");
             from.BackupDatabase(to);
             return true;

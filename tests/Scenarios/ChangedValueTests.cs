@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
@@ -259,7 +260,11 @@ public sealed class ChangedValueTests
         var (bytes, time) = (File.ReadAllBytes(path), File.GetLastWriteTimeUtc(path));
 
         // These bytes are the row, with its length and rowid.
-        bytes[bytes.AsSpan().IndexOf((byte[])[3, 1, 2, 1, 17]) + 4] = 81;
+        var at = bytes.AsSpan().IndexOf((byte[])[3, 1, 2, 1, 17]) + 4;
+        bytes[at] = 81;
+
+        // Faulty memory changes a value before its checksum is computed.
+        PageChecksum.Store(bytes.AsSpan(at - (at % PageChecksum.PageBytes), PageChecksum.PageBytes), PageChecksum.NumberAt(at));
         File.WriteAllBytes(path, bytes);
         File.SetLastWriteTimeUtc(path, time);
     }

@@ -295,14 +295,11 @@ internal sealed class ScenarioCluster : SimulatedCluster
     /// <summary>Deletes a database of a stopped node.</summary>
     public void DeleteDatabase(int node, string database) => DatabaseFile.Delete(Path.Combine(DatabaseFolder(node), $"{database}.db"));
 
-    /// <summary>Modifies the database of a stopped node.</summary>
+    /// <summary>Modifies the database of a stopped node. Its checksums stay valid, as if faulty memory had caused the change.</summary>
     public void Tamper(int node, string sql, string database = "main")
     {
-        using var connection = new SqliteConnection($"Data Source={Path.Combine(DatabaseFolder(node), database)}.db;Pooling=False");
-        connection.Open();
-        using var command = connection.CreateCommand();
-        command.CommandText = sql;
-        command.ExecuteNonQuery();
+        using var connection = PlainSqlite.Open(DatabaseFile.PathIn(DatabaseFolder(node), database));
+        PlainSqlite.Run(connection, sql);
     }
 
     /// <summary>Waits until the cluster <see cref="SimulatedCluster.IsSettled"/>.</summary>

@@ -694,36 +694,6 @@ public sealed class VerificationTests
     }
 
     [Scenario]
-    public async Task A_damaged_single_node_stops_with_instructions()
-    {
-        await using var cluster = await ScenarioCluster.StartAsync(_ => _verified with { Raft = new() }, size: 1);
-        (
-            await cluster[0]
-                .WriteAsync(
-                    "main",
-                    [
-                        ScenarioCluster.Sql(
-                            "WITH RECURSIVE c(n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) INSERT "
-                                + "INTO w SELECT 'row ' || n, n FROM c"
-                        ),
-                    ],
-                    false,
-                    null,
-                    default
-                )
-        )
-            .Should()
-            .BeOfType<WriteResult.Done>();
-        await cluster.SettleAsync();
-        await cluster.CrashAsync(0);
-        cluster.OverwritePage(0, "row 1234");
-        await cluster.StartAsync(0);
-        (await cluster.FailureAsync(0)).Should().Contain("damaged").And.Contain("No other node").And.Contain("backup");
-        cluster.QuarantineFiles(0).Should().BeEmpty();
-        await cluster.CrashAsync(0);
-    }
-
-    [Scenario]
     [Trait("Suite", "extended")]
     public async Task Nodes_that_start_together_share_one_verification()
     {

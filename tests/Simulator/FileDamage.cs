@@ -20,6 +20,9 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     /// <summary>The text of a sound canary.</summary>
     public const string Note = "the canary sings";
 
+    /// <summary>The text after a disk has changed one byte of it. The checksum is then wrong, so no client may ever get this.</summary>
+    public const string FlippedNote = "the canary sinks";
+
     /// <summary>Creates the canary.</summary>
     public static IReadOnlyList<string> Schema { get; } =
     ["CREATE TABLE canary(n INTEGER NOT NULL, note TEXT NOT NULL)", $"INSERT INTO canary VALUES (0, '{Note}')"];
@@ -46,7 +49,7 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     public Task LoseAsync(SimulatedMachine machine, string database) =>
         DamageAsync(machine, $"lost file {database}", () => DatabaseFile.Delete(machine.Folder.DatabasePath(database)));
 
-    /// <summary>Changes one database of a node, in a way that the next write, the next comparison, or SQLite finds.</summary>
+    /// <summary>Changes one database of a node, in a way that the next write, the next comparison, or a checksum reveals.</summary>
     public Task ChangeAsync(SimulatedMachine machine, string database)
     {
         var path = machine.Folder.DatabasePath(database);
@@ -54,6 +57,7 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
         {
             0 => DamageAsync(machine, $"changed value in {database}", () => Execute(path, "UPDATE canary SET note = 'the canary is dead'")),
             1 => DamageAsync(machine, $"overwritten page in {database}", () => Execute(path, Look, then: Overwrite)),
+            2 => DamageAsync(machine, $"flipped byte in {database}", () => Execute(path, Look, then: Flip)),
             _ => DamageAsync(machine, $"added row in {database}", () => Execute(path, "INSERT INTO canary VALUES (0, 'a cuckoo')")),
         };
 
@@ -61,6 +65,12 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
         {
             cluster.HasDamagedFiles = true;
             FilePages.Overwrite(path, Note);
+        }
+
+        void Flip()
+        {
+            cluster.HasDamagedFiles = true;
+            FilePages.Replace(path, Note, FlippedNote);
         }
     }
 

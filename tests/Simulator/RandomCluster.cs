@@ -71,7 +71,7 @@ internal sealed class RandomCluster : SimulatedCluster
     /// </summary>
     public bool HasChangedFiles { get; set; }
 
-    /// <summary>Whether a page of a file was overwritten, so that statements may report damage.</summary>
+    /// <summary>Whether a page of a file was changed without its checksum, so that statements may report damage.</summary>
     public bool HasDamagedFiles { get; set; }
 
     /// <summary>Whether a bug was injected, so that statements may fail with <see cref="FailureCode.Internal"/>.</summary>
@@ -114,7 +114,8 @@ internal sealed class RandomCluster : SimulatedCluster
             Count("change of the protocol");
         }
 
-        if (!HasChangedFiles && _badFileEvents.Contains(kind.Id))
+        var isFalseAlarm = !HasDamagedFiles && message.Contains("wrong checksum", StringComparison.Ordinal);
+        if (isFalseAlarm || (!HasChangedFiles && _badFileEvents.Contains(kind.Id)))
         {
             Failures.Add((node, message));
         }
@@ -277,6 +278,11 @@ internal sealed class RandomCluster : SimulatedCluster
         if (result is QueryResult.Done { Index: var index } && !consistency.IsTentative)
         {
             Promises.CheckRead(start, consistency, index);
+        }
+
+        if (sql == FileDamage.Look && (result as QueryResult.Done)?.Rows.Rows.Any(row => row[0].Text == FileDamage.FlippedNote) == true)
+        {
+            throw new FindingException($"Node {process.Id} has returned a byte that its disk has changed in {database}.");
         }
 
         Judge(process, sql, (result as QueryResult.NotDone)?.Failure);

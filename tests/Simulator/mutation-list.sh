@@ -32,6 +32,7 @@ mutate ready-while-behind 1 Replication/Status/NodeReadiness.cs '&& trips.AreInT
 mutate read-joins-round 2 Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
 mutate refusal-without-tombstone 39 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
 mutate failed-key-unused 1 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!BUG && @'
+mutate page-not-checked - Database/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
 
 # Broken rules of leases.
 lease=Replication/Consensus/ReadLease.cs

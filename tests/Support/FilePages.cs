@@ -18,8 +18,10 @@ internal static class FilePages
         file.Write(Enumerable.Repeat((byte)0xa5, PageBytes).ToArray());
     }
 
-    /// <summary>Replaces a text with another one of the same length everywhere in a database file. SQLite cannot detect this.</summary>
-    public static void Replace(string path, string text, string other)
+    /// <summary>
+    /// Replaces a text with another one of the same length, in one page of a database file or in all. Only the checksums can detect this.
+    /// </summary>
+    public static void Replace(string path, string text, string other, int? page = null)
     {
         var (from, to) = (Encoding.UTF8.GetBytes(text), Encoding.UTF8.GetBytes(other));
         to.Should().HaveSameCount(from);
@@ -28,8 +30,11 @@ internal static class FilePages
         using var file = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite);
         for (int at, begin = 0; (at = bytes.AsSpan(begin).IndexOf(from)) >= 0; begin += at + from.Length)
         {
-            file.Seek(begin + at, SeekOrigin.Begin);
-            file.Write(to);
+            if (page is null || page == ((begin + at) / PageBytes) + 1)
+            {
+                file.Seek(begin + at, SeekOrigin.Begin);
+                file.Write(to);
+            }
         }
     }
 }

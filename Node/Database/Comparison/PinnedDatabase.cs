@@ -127,7 +127,7 @@ internal sealed class PinnedDatabase : IDisposable
                 catch (StorageFailedException e) when (e.IsDamage)
                 {
                     // The schema or the integrity check failed.
-                    damage = _connection.ErrorMessage;
+                    damage = e.IsOfChecksum ? e.Reason : _connection.ErrorMessage;
                 }
 
                 damage ??= tables.Exists(t => t.IsDamaged) ? "some tables cannot be read" : null;

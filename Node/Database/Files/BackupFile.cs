@@ -37,15 +37,18 @@ internal static class BackupFile
         try
         {
             bool isCompacted;
-            using (var connection = PlainSqlite.Open(copy, extensions: extensions))
+            using (var connection = PlainSqlite.Open(copy, extensions: extensions, acceptsUris: true))
             {
                 PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
                 PlainSqlite.Run(connection, "PRAGMA synchronous = OFF");
+
+                // The change feed can be large, and its pages are left out of the backup anyway.
+                PlainSqlite.Run(connection, "PRAGMA secure_delete = FAST");
                 PlainSqlite.Run(connection, "BEGIN");
                 DatabaseFile.DropInternals(connection);
                 Store(connection, description);
                 PlainSqlite.Run(connection, "COMMIT");
-                isCompacted = CompactCopy.TryWrite(connection, path, mayKeepPages: true, cancellation);
+                isCompacted = CompactCopy.TryWrite(connection, path, hasChecksums: false, mayKeepPages: true, cancellation);
             }
 
             if (!isCompacted)
@@ -94,7 +97,7 @@ internal static class BackupFile
     {
         try
         {
-            using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
+            using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly, isForeign: true);
             if (!DatabaseFile.InternalTables(connection, "main").Contains(Table))
             {
                 return null;

@@ -11,6 +11,9 @@ namespace DistDb.Node.Database.Files;
 /// </summary>
 internal static class CompactCopy
 {
+    /// <summary>Why <see cref="TryWrite"/> has returned false, as a sentence.</summary>
+    public const string Uncopyable = "SQLite cannot create its schema again, or needs too much time or memory to copy its rows.";
+
     private const string CopySequences = """
         CREATE TABLE copy.sqlite_sequence(name,seq);
         INSERT INTO copy.sqlite_sequence(rowid, name, seq) SELECT rowid, name, seq FROM main.sqlite_sequence
@@ -26,20 +29,27 @@ internal static class CompactCopy
         """;
 
     /// <summary>Writes the copy. It is not synced, and cannot be used after an error.</summary>
-    /// <param name="connection">A connection of <see cref="PlainSqlite"/>, with a rollback journal and without a transaction. If the
-    /// file reserves bytes in its pages, the connection must accept URIs. The copy reserves none.</param>
+    /// <param name="connection">A connection of <see cref="PlainSqlite"/>, with a rollback journal and without a transaction. It must
+    /// accept URIs.</param>
     /// <param name="path">The file to create, or an empty one.</param>
+    /// <param name="hasChecksums">Whether each page of the copy gets a <see cref="PageChecksum"/>. If not, it reserves no bytes.</param>
     /// <param name="mayKeepPages">Whether the file already has a database's page size and <c>auto_vacuum</c>. If SQLite cannot create its
     /// schema again, or not in time, it then only loses its free pages: a backup must succeed whatever a tenant has defined.</param>
     /// <returns>False in that case. The caller uses the original file, and deletes the incomplete copy.</returns>
     /// <exception cref="SqliteException">A file cannot be read or written.</exception>
     /// <exception cref="IOException">The same, or the disk is full.</exception>
-    public static bool TryWrite(SqliteConnection connection, string path, bool mayKeepPages, CancellationToken cancellation)
+    public static bool TryWrite(
+        SqliteConnection connection,
+        string path,
+        bool hasChecksums,
+        bool mayKeepPages,
+        CancellationToken cancellation
+    )
     {
         try
         {
             using var budget = new FileBudget(connection.DataSource, isLimited: mayKeepPages, cancellation);
-            if (budget.TryRun(connection, () => Compact(connection, path)))
+            if (budget.TryRun(connection, () => Compact(connection, path, hasChecksums, cancellation)))
             {
                 return true;
             }
@@ -58,14 +68,19 @@ internal static class CompactCopy
         return false;
     }
 
-    private static void Compact(SqliteConnection connection, string path)
+    private static void Compact(SqliteConnection connection, string path, bool hasChecksums, CancellationToken cancellation)
     {
         PlainSqlite.DeclareMissingFunctions(connection);
 
         // SQLite keeps the rowids only if the copy's indexes have the same order, and the legacy format ignores DESC.
         var header = FileHeader.Read(connection.DataSource);
         PlainSqlite.Configure(connection, SqliteConfig.LegacyFileFormat, header is { HasLegacyFormat: true } ? 1 : 0);
-        PlainSqlite.Run(connection, "VACUUM INTO $file", header is { ReservedBytes: > 0 } ? $"{PlainSqlite.UriOf(path)}?reserve=0" : path);
+        PlainSqlite.Run(connection, "VACUUM INTO $file", $"{PlainSqlite.UriOf(path)}?reserve={(hasChecksums ? PageChecksum.Bytes : 0)}");
+        if (hasChecksums)
+        {
+            // SQLite writes the header last, so the VFS could not know that the earlier pages need checksums.
+            FileChecksums.Renew(path, cancellation);
+        }
 
         PlainSqlite.Attach(connection, path, "copy");
         PlainSqlite.Run(connection, "PRAGMA copy.journal_mode = OFF; PRAGMA copy.synchronous = OFF");

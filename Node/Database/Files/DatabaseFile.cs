@@ -77,6 +77,7 @@ internal static class DatabaseFile
             FileRemoval.Delete(path + suffix);
         }
 
+        DiskAccount.Of(path).ForgetDamage(path);
         FolderSync.Flush(Path.GetDirectoryName(path)!);
     }
 
@@ -290,6 +291,7 @@ internal static class DatabaseFile
                 code = CopyPages(sqlite, source.Handle, target, cancellationToken);
             }
 
+            source.ThrowIfChecksumWasWrong();
             if (CountedVfs.TakeRefusal(code) is { } refusal)
             {
                 throw new StorageFailedException(refusal, $"The database {source.Path} could not be copied to {copy}.");
@@ -316,14 +318,19 @@ internal static class DatabaseFile
         try
         {
             // Immutable: SQLite reads only this file, and creates none next to it.
+            var vfs = CountedVfs.NameOf(SqliteLibrary.Bundled.Api, DiskAccount.Of(path));
             using var connection = new SqliteConnection(
-                $"Data Source=file:{Uri.EscapeDataString(path)}?immutable=1;Mode=ReadOnly;Pooling=False"
+                $"Data Source={PlainSqlite.UriOf(path)}?immutable=1;Mode=ReadOnly;Pooling=False;Vfs={vfs}"
             );
             connection.Open();
             using var command = connection.CreateCommand();
             command.CommandText = query;
             using var row = command.ExecuteReader();
             return row.Read() ? [.. Enumerable.Range(0, row.FieldCount).Select(row.GetValue)] : null;
+        }
+        catch (SqliteException e) when (e.SqliteExtendedErrorCode == CountedVfs.WrongChecksum)
+        {
+            throw StorageFailedException.WrongChecksum(path);
         }
         catch (SqliteException e)
         {
@@ -356,6 +363,8 @@ internal static class DatabaseFile
     {
         // If the target is on another disk, this copies the file, and deletes it only after that.
         FileRemoval.Replace(file, target);
+        DiskAccount.Of(file).ForgetDamage(file);
+        DiskAccount.Of(target).ForgetDamage(target);
         DurableFile.Flush(target);
     }
 }

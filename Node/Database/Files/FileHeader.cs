@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Files;
 
@@ -14,6 +15,9 @@ internal sealed class FileHeader
 
     /// <summary>The bytes at the end of each page that SQLite leaves to an extension, for checksums or encryption.</summary>
     public int ReservedBytes => _bytes[20];
+
+    /// <summary>Whether its pages have the room for a <see cref="PageChecksum"/>.</summary>
+    public bool HasChecksums => PageChecksum.IsDeclaredBy(_bytes);
 
     /// <summary>Whether the schema format is one that ignores DESC in indexes. The format is 0 in a file without tables.</summary>
     public bool HasLegacyFormat => IntegerAt(44) is > 0 and < 4;

@@ -48,6 +48,7 @@ internal static class FileReplacement
         FileRemoval.Delete(path + "-shm");
         FolderSync.Flush(folder);
         FileRemoval.Replace(path + CommittedSuffix, path);
+        DiskAccount.Of(path).ForgetDamage(path);
         FolderSync.Flush(folder);
     }
 

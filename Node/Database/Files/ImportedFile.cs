@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
@@ -20,7 +21,6 @@ namespace DistDb.Node.Database.Files;
 /// </summary>
 internal sealed class ImportedFile
 {
-    private const int PageBytes = 4096;
     private const int ProblemsListedMax = 5;
     private const int VirtualTablesAtOnce = 16;
 
@@ -77,7 +77,9 @@ internal sealed class ImportedFile
         SqliteExtensions extensions,
         List<string> warnings,
         CancellationToken cancellationToken
-    ) => RefusalOfFormat(path, cancellationToken) ?? new ImportedFile(path, extensions, warnings).Check(foreignKeys, cancellationToken);
+    ) =>
+        RefusalOfFormat(path, warnings, cancellationToken)
+        ?? new ImportedFile(path, extensions, warnings).Check(foreignKeys, cancellationToken);
 
     private Failure? Check(bool foreignKeys, CancellationToken cancellationToken)
     {
@@ -160,17 +162,25 @@ internal sealed class ImportedFile
 
                 var mayKeepPages =
                     _backup is not null
-                    && FileHeader.Read(_path) is { PageBytes: PageBytes, ReservedBytes: 0 }
+                    && FileHeader.Read(_path) is { PageBytes: PageChecksum.PageBytes, ReservedBytes: 0 or PageChecksum.Bytes }
                     && PlainSqlite.Texts(connection, "PRAGMA auto_vacuum") is ["2"];
                 cancellationToken.ThrowIfCancellationRequested();
 
                 // This also removes free pages, which may contain anything.
                 PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
-                PlainSqlite.Run(connection, $"PRAGMA page_size = {PageBytes}");
+                PlainSqlite.Run(connection, $"PRAGMA page_size = {PageChecksum.PageBytes}");
                 PlainSqlite.Run(connection, "PRAGMA auto_vacuum = INCREMENTAL");
                 DatabaseFile.Delete(rewritten);
-                if (!CompactCopy.TryWrite(connection, rewritten, mayKeepPages, cancellationToken))
+                if (!CompactCopy.TryWrite(connection, rewritten, hasChecksums: true, mayKeepPages, cancellationToken))
                 {
+                    if (FileHeader.Read(_path) is { HasChecksums: false })
+                    {
+                        _warnings.Add(
+                            $"The pages of this database have no checksums. {CompactCopy.Uncopyable} To add them, correct the schema, "
+                                + "make a backup, and restore that."
+                        );
+                    }
+
                     return null;
                 }
 
@@ -183,9 +193,9 @@ internal sealed class ImportedFile
             }
 
             FileRemoval.Replace(rewritten, _path);
-            return FileHeader.Read(_path) is { ReservedBytes: 0, IsUtf8: true }
+            return FileHeader.Read(_path) is { HasChecksums: true, IsUtf8: true }
                 ? null
-                : Refuse(FailureCode.BadRequest, "The file could not be converted to UTF-8 pages without reserved bytes.");
+                : Refuse(FailureCode.BadRequest, "The file could not be converted to UTF-8 pages with checksums.");
         }
         catch (SqliteException e) when ((e.SqliteErrorCode & 0xff) is SqliteErrors.Full)
         {
@@ -385,7 +395,7 @@ internal sealed class ImportedFile
         return null;
     }
 
-    private static Failure? RefusalOfFormat(string path, CancellationToken cancellationToken)
+    private static Failure? RefusalOfFormat(string path, List<string> warnings, CancellationToken cancellationToken)
     {
         if (FileHeader.Read(path) is not { } header)
         {
@@ -397,6 +407,15 @@ internal sealed class ImportedFile
             : UsesReservedBytes(path, header, cancellationToken)
                 ? "An SQLite extension stores data in the reserved bytes of the file's pages, probably for checksums or encryption."
             : null;
+
+        // This is how an operator saves the rest of a damaged file that no other node has, so wrong checksums are no reason to refuse it.
+        if (reason is null && header.HasChecksums && FileChecksums.Renew(path, cancellationToken) is > 0 and var wrongCount)
+        {
+            warnings.Add(
+                $"The file is a copy of a node's file, and {wrongCount} of its pages had a wrong checksum, because a disk or another "
+                    + "program has changed them. They were imported as they are, so check the data."
+            );
+        }
 
         // A plain .dump would lose the rowids, to which full-text indexes refer, and the version that migrations depend on.
         var settings = FormattableString.Invariant(
@@ -413,7 +432,8 @@ internal sealed class ImportedFile
             );
     }
 
-    /// <summary>Some builds of SQLite reserve bytes in every file, and leave them zero unless it is encrypted.</summary>
+    /// <summary>Some builds of SQLite reserve bytes in every file, and leave them zero unless it is encrypted. A node's
+    /// own files have checksums there.</summary>
     private static bool UsesReservedBytes(string path, FileHeader header, CancellationToken cancellationToken)
     {
         // SQLite itself rejects a page size that is too small.
@@ -429,7 +449,7 @@ internal sealed class ImportedFile
             cancellationToken.ThrowIfCancellationRequested();
             if (page.AsSpan(^header.ReservedBytes).ContainsAnyExcept((byte)0))
             {
-                return true;
+                return !(header.HasChecksums && PageChecksum.IsPresentIn(page));
             }
         }
 

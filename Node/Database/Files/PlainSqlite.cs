@@ -18,11 +18,14 @@ internal static class PlainSqlite
     /// <param name="mode">Whether it may be changed and created.</param>
     /// <param name="extensions">The extensions to load, for their functions and collations in the schema; null for none.</param>
     /// <param name="acceptsUris">Whether its statements can name other files with <see cref="UriOf"/>.</param>
+    /// <param name="isForeign">Whether it may belong to another program, which may use its reserved bytes for something other than our
+    /// checksums. Its pages are then not checked, and its growth is not counted.</param>
     public static SqliteConnection Open(
         string path,
         SqliteOpenMode mode = SqliteOpenMode.ReadWriteCreate,
         SqliteExtensions? extensions = null,
-        bool acceptsUris = false
+        bool acceptsUris = false,
+        bool isForeign = false
     )
     {
         SqliteLibrary.Initialize();
@@ -32,7 +35,7 @@ internal static class PlainSqlite
                 DataSource = acceptsUris ? UriOf(path) : path,
                 Mode = mode,
                 Pooling = false,
-                Vfs = CountedVfs.NameOf(SqliteLibrary.Bundled.Api, DiskAccount.Of(path)),
+                Vfs = isForeign ? null : CountedVfs.NameOf(SqliteLibrary.Bundled.Api, DiskAccount.Of(path)),
             }.ToString()
         );
         try
@@ -43,6 +46,9 @@ internal static class PlainSqlite
             Configure(connection, SqliteConfig.ForeignKeys, 0);
             Configure(connection, SqliteConfig.QuotedTexts, 1);
             Configure(connection, SqliteConfig.QuotedTextsInSchema, 1);
+
+            // Otherwise SQLite skips the write of a page that a transaction has added and freed again, which would have no checksum.
+            Run(connection, "PRAGMA secure_delete = ON");
 
             // Indexes and generated columns may call these functions, so even an integrity check needs them.
             var handle = connection.Handle!.DangerousGetHandle();

@@ -64,6 +64,12 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
     public void Load(LoadDatabaseOperation load, EntryContext entry)
     {
         var draft = drafts.Take(load.Staging);
+        if (entry.Protocol < ProtocolVersion.PageChecksums)
+        {
+            // A committed entry must be applied even if the file has to stay as it is.
+            _ = FileChecksums.Add(draft, databases.Options.Extensions);
+        }
+
         DatabaseFile.CopyInternals(load.IsOfLost ? null : databases.PathOf(load.Name), draft);
         if (load.Arrival is not null)
         {

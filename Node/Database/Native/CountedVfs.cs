@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
@@ -11,6 +12,8 @@ namespace DistDb.Node.Database.Native;
 /// A copy of SQLite's default virtual file system (VFS) that takes every byte from a <see cref="DiskAccount"/> before it is written, in the
 /// calling thread's <see cref="DiskScope"/>. If that refuses, SQLite sees a full disk. Temporary files are in the account's folder, so that
 /// one account covers them too. The account's <see cref="DiskWatch"/> sees every read, write and sync.
+/// <para>It also stores and checks the <see cref="PageChecksum"/> of each page, in databases that have them and in their write-ahead logs.
+/// </para>
 /// </summary>
 internal static unsafe class CountedVfs
 {
@@ -20,7 +23,11 @@ internal static unsafe class CountedVfs
     /// </summary>
     public const int UnsyncedBytesMax = 24 << 20;
 
+    /// <summary>SQLITE_IOERR_DATA, the result of a read whose page has a wrong checksum.</summary>
+    public const int WrongChecksum = 10 | (32 << 8);
+
     private const int Full = 13;
+    private const int ShortRead = 10 | (2 << 8);
     private const int CannotOpen = 14;
     private const int CannotOpenIndex = 10 | (18 << 8);
     private const int CannotEnlargeIndex = 10 | (19 << 8);
@@ -28,6 +35,8 @@ internal static unsafe class CountedVfs
     private const int OpenStatementJournal = 0x2000;
     private const int OpenWal = 0x80000;
     private const int NormalSync = 2;
+    private const int FileHeaderBytes = 100;
+    private const int FrameHeaderBytes = 24;
 
     /// <summary>SQLite looks for the zeros that surround the names which it makes itself.</summary>
     private const int NamePaddingBytes = 8;
@@ -65,6 +74,12 @@ internal static unsafe class CountedVfs
 
     /// <summary>The meter of a file from <see cref="FileOf"/>.</summary>
     public static WalMeter MeterOf(nint file) => (*(FileState**)file)->Meter ?? new(DiskAccount.None);
+
+    /// <summary>
+    /// Whether a page of a file from <see cref="FileOf"/> has had a wrong checksum since the last call. The result code of a statement does
+    /// not always tell: SQLite ignores errors while it loads statistics, and virtual tables can return other codes.
+    /// </summary>
+    public static bool TakeWrongChecksum(nint file) => Interlocked.Exchange(ref (*(FileState**)file)->HadWrongChecksum, false);
 
     /// <summary>
     /// Whether the path of a file from <see cref="FileOf"/> now leads to another one. Unlike <c>sqlite3_file_control</c>, this does not use
@@ -156,7 +171,15 @@ internal static unsafe class CountedVfs
             MeterHandle = meter is null ? 0 : GCHandle.ToIntPtr(GCHandle.Alloc(meter)),
             Name = name,
             TemporaryName = temporaryName,
+            Database =
+                (flags & OpenWal) != 0 ? *(FileState**)vfs->DatabaseOf(name)
+                : name != null && (flags & OpenMainDatabase) != 0 ? state
+                : null,
         };
+
+        // Version 3 would let SQLite map the file into memory, where its pages are not checked.
+        state->Own.Version = Math.Min(original->Version, 2);
+        state->Own.DeviceCharacteristics = &DeviceCharacteristics;
         state->Own.Close = &Close;
         state->Own.Read = &Read;
         state->Own.Write = &Write;
@@ -218,8 +241,115 @@ internal static unsafe class CountedVfs
     [UnmanagedCallersOnly]
     private static int Read(FileState** file, void* buffer, int count, long offset)
     {
-        using var watched = (*file)->Vfs->Disk.Watch.BeginTransfer();
-        return (*file)->Original->Read(file, buffer, count, offset);
+        var state = *file;
+        using var watched = state->Vfs->Disk.Watch.BeginTransfer();
+        var code = state->Original->Read(file, buffer, count, offset);
+        Span<byte> bytes = new(buffer, count);
+        if (state->Database == null || code is not (Sqlite3.Ok or ShortRead))
+        {
+            return code;
+        }
+
+        if (!state->IsWal && !state->HasChecksums && offset == 0 && code == Sqlite3.Ok)
+        {
+            state->HasChecksums = PageChecksum.IsDeclaredBy(bytes) || HasLostDeclaration(file);
+        }
+
+        if (!state->Database->HasChecksums || count <= FileHeaderBytes)
+        {
+            return code;
+        }
+
+        if (state->IsWal && count == FrameHeaderBytes + PageChecksum.PageBytes)
+        {
+            EndLogAtDamage(bytes);
+            return code;
+        }
+
+        // A writer also reads the place of a page that it has added and then moved, which it has never written.
+        var isUnwritten = code == ShortRead && !state->IsWal && offset >= state->Meter?.CommittedBytes;
+        return isUnwritten || PageChecksum.IsValid(bytes, state->IsWal ? null : PageChecksum.NumberAt(offset))
+            ? code
+            : ReportWrongChecksum(state->Database);
+    }
+
+    /// <summary>
+    /// Whether page 1 has a checksum although the header declares none. Otherwise one damaged byte of the header would end all checks.
+    /// </summary>
+    private static bool HasLostDeclaration(FileState** file)
+    {
+        var end = stackalloc byte[PageChecksum.Bytes];
+        return (*file)->Original->Read(file, end, PageChecksum.Bytes, PageChecksum.PageBytes - PageChecksum.Bytes) == Sqlite3.Ok
+            && PageChecksum.IsPresentIn(new(end, PageChecksum.Bytes));
+    }
+
+    /// <summary>
+    /// Makes a frame with a wrong checksum look like the end of the write-ahead log, to the recovery that reads whole frames. A power
+    /// failure can tear off just the page's checksum, which SQLite's own checksum does not cover. That is a lost write, and not damage.
+    /// </summary>
+    private static void EndLogAtDamage(Span<byte> frame)
+    {
+        // SQLite takes a frame for page 0 as invalid.
+        if (!PageChecksum.IsValid(frame[FrameHeaderBytes..], BinaryPrimitives.ReadUInt32BigEndian(frame)))
+        {
+            frame[..sizeof(uint)].Clear();
+        }
+    }
+
+    private static int ReportWrongChecksum(FileState* database)
+    {
+        // A snapshot may still be reading a file that has been replaced, which says nothing about the new one.
+        if (!HasMoved((nint)((byte*)database - database->Vfs->StateOffset)))
+        {
+            database->Vfs->Disk.NoteDamage(Sqlite3.Text(database->Name));
+        }
+
+        database->HadWrongChecksum = true;
+        return WrongChecksum;
+    }
+
+    /// <summary>
+    /// Withholds SQLITE_IOCAP_SUBPAGE_READ. With it, SQLite reads parts of pages for large values, which cannot be checked.
+    /// </summary>
+    [UnmanagedCallersOnly]
+    private static int DeviceCharacteristics(FileState** file)
+    {
+        const int SubpageRead = 0x8000;
+        var withheld = (*file)->Database != null && (*file)->Database->HasChecksums ? SubpageRead : 0;
+        return (*file)->Original->DeviceCharacteristics(file) & ~withheld;
+    }
+
+    /// <summary>Stores the checksum of a page that is about to be written. Like SQLite's cksumvfs, it changes the buffer.</summary>
+    /// <param name="bytes">Any part of a database or of its write-ahead log.</param>
+    /// <returns>SQLite's result code.</returns>
+    private static int StoreChecksum(FileState** file, Span<byte> bytes, long offset)
+    {
+        var state = *file;
+        if (state->IsWal && bytes.Length == FrameHeaderBytes)
+        {
+            state->LastFrame = (BinaryPrimitives.ReadUInt32BigEndian(bytes), offset + FrameHeaderBytes);
+        }
+
+        state->HasChecksums |= !state->IsWal && offset == 0 && PageChecksum.IsDeclaredBy(bytes);
+        if (!state->Database->HasChecksums || bytes.Length != PageChecksum.PageBytes)
+        {
+            return Sqlite3.Ok;
+        }
+
+        if (state->IsWal && state->LastFrame.Offset != offset)
+        {
+            // A transaction overwrites a page that it has written before, and leaves the header of that frame in place.
+            var stored = stackalloc byte[sizeof(uint)];
+            if (state->Original->Read(file, stored, sizeof(uint), offset - FrameHeaderBytes) is var code and not Sqlite3.Ok)
+            {
+                return code;
+            }
+
+            state->LastFrame = (BinaryPrimitives.ReadUInt32BigEndian(new(stored, sizeof(uint))), offset);
+        }
+
+        PageChecksum.Store(bytes, state->IsWal ? state->LastFrame.Page : PageChecksum.NumberAt(offset));
+        return Sqlite3.Ok;
     }
 
     private static int WriteWatched(DiskAccount disk, FileState** file, void* buffer, int count, long offset)
@@ -232,6 +362,11 @@ internal static unsafe class CountedVfs
     private static int Write(FileState** file, void* buffer, int count, long offset)
     {
         var state = *file;
+        if (state->Database != null && StoreChecksum(file, new(buffer, count), offset) is var failure and not Sqlite3.Ok)
+        {
+            return failure;
+        }
+
         var (disk, meter, scope) = (state->Vfs->Disk, state->Meter, DiskScope.Current);
         var newBytes = Math.Max(0, offset + count - state->Length);
         var mayWrite =
@@ -362,6 +497,18 @@ internal static unsafe class CountedVfs
         public bool IsWal;
         public bool IsForSorting;
 
+        /// <summary>In a database, this state itself; in a write-ahead log, the state of its database; in other files, null.</summary>
+        public FileState* Database;
+
+        /// <summary>In a database: whether it has checksums. In a new file, that is known only when page 1 is written.</summary>
+        public bool HasChecksums;
+
+        /// <summary>In a database: see <see cref="TakeWrongChecksum"/>.</summary>
+        public bool HadWrongChecksum;
+
+        /// <summary>In a write-ahead log: the number and position of the page in the frame that was written last.</summary>
+        public (uint Page, long Offset) LastFrame;
+
         /// <summary>Null unless it is a database that can be written, or the write-ahead log of one.</summary>
         public readonly WalMeter? Meter => MeterHandle == 0 ? null : (WalMeter?)GCHandle.FromIntPtr(MeterHandle).Target;
     }
@@ -379,7 +526,8 @@ internal static unsafe class CountedVfs
         public delegate* unmanaged<FileState**, long*, int> FileSize;
         public InlineArray3<nint> LockToCheckReservedLock;
         public delegate* unmanaged<FileState**, int, void*, int> FileControl;
-        public InlineArray2<nint> SectorSizeAndDeviceCharacteristics;
+        public nint SectorSize;
+        public delegate* unmanaged<FileState**, int> DeviceCharacteristics;
         public delegate* unmanaged<FileState**, int, int, int, void**, int> MapShared;
         public InlineArray5<nint> LockSharedToUnfetch;
     }

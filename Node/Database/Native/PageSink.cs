@@ -128,6 +128,12 @@ internal sealed unsafe class PageSink
             return NotFound;
         }
 
+        // A backup changes the header in page 1. All other pages keep the checksums with which they were read.
+        if (offset == 0 && PageChecksum.IsDeclaredBy(new(buffer, count)))
+        {
+            PageChecksum.Store(new(buffer, count), number: 1);
+        }
+
         if (sink._written is not [.., var last] || last.Offset + last.Bytes.Length != offset)
         {
             sink._written.Add((offset, new()));

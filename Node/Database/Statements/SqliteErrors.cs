@@ -133,6 +133,7 @@ internal static class SqliteErrors
             Interrupt => Cause.Statement,
 
             // The VFS always names the operation in an extended code.
+            InputOutput when code == CountedVfs.WrongChecksum => Cause.Damage,
             InputOutput => code is InputOutput or InputOutputNoMemory ? Cause.Either : Cause.FileSystem,
             Corrupt => code == CorruptVirtualTable ? Cause.Statement : Cause.Damage,
             12 /* NOTFOUND */
@@ -174,6 +175,7 @@ internal static class SqliteErrors
     /// <exception cref="StorageFailedException">The storage has failed, or may be damaged.</exception>
     public static Failure ToFailure(Connection connection, int code)
     {
+        connection.ThrowIfChecksumWasWrong();
         connection.ThrowIfCallbackFailed();
         SqlFunction.ThrowIfBug(code);
         var cause = CauseOf(code);

@@ -69,6 +69,7 @@ internal sealed unsafe class StatementRunner(Connection connection)
             connection.Counters.EndWrite(statement.Kind, hasFailed: failure is not null);
         }
 
+        connection.ThrowIfChecksumWasWrong();
         if (failure is null)
         {
             var rowsAffected = statement.Kind == StatementKind.RowWrite ? connection.Changes : 0;
@@ -121,10 +122,12 @@ internal sealed unsafe class StatementRunner(Connection connection)
                 rows.Add(RowBytesMax);
                 if (isEnough(rows))
                 {
+                    connection.ThrowIfChecksumWasWrong();
                     return connection.Limit.Exceeded;
                 }
             }
 
+            connection.ThrowIfChecksumWasWrong();
             rows ??= new(statement, memory);
             isDone = code == Sqlite3.Done;
             return isDone ? connection.Limit.Exceeded : SqliteErrors.ToFailure(connection, code);

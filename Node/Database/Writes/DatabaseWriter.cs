@@ -641,9 +641,13 @@ internal sealed class DatabaseWriter : IDisposable
     internal static Failure Damaged(StorageFailedException e) =>
         new(
             FailureCode.SqlError,
-            $"SQLite reports that the database is damaged ({e.Reason}). Nothing was changed. The nodes check their files and replace "
-                + "bad copies: try again in a moment. If the error persists, the schema may be the cause, such as a foreign key to a "
-                + "virtual table. Otherwise all nodes have the damage: run REINDEX, and if that does not help, restore a backup.",
+            e.IsOfChecksum
+                ? $"The database \"{System.IO.Path.GetFileNameWithoutExtension(e.Path)}\" is damaged: {e.Reason}. Nothing was changed, and "
+                    + "statements that do not need that page still work. If another node has a good copy, start it, and try again when it "
+                    + "has repaired this one. Otherwise restore the database from a backup; see distdb doctor."
+                : $"SQLite reports that the database is damaged ({e.Reason}). Nothing was changed. The nodes check their files and replace "
+                    + "bad copies: try again in a moment. If the error persists, the schema may be the cause, such as a foreign key to a "
+                    + "virtual table. Otherwise all nodes have the damage: run REINDEX, and if that does not help, restore a backup.",
             e.SqliteCode
         );
 

@@ -295,6 +295,13 @@ internal sealed class StatementExecutor(
 
             if (sparesDisk)
             {
+                if (prepared.Kind == StatementKind.Schema)
+                {
+                    // A drop moves the root page of the newest table, and then leaves its old place as it is. If this transaction has
+                    // added that page and not written it yet, the file would keep a page without a checksum.
+                    connection.WriteChangedPages();
+                }
+
                 connection.OverwriteFreedPages(false);
                 compactor.Request();
             }

@@ -10,8 +10,8 @@ namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Decides which snapshot this node requests next and from whom, and which one it installs (ADR 44). The cluster's file comes first,
-/// because it lets the node follow the log. Then it asks for its missing and superseded databases one by one, each from a peer that
-/// trusts its own file. Thread safe.
+/// because it lets the node follow the log. Then it asks for its missing, superseded and damaged databases one by one, each from a
+/// peer that trusts its own file. Thread safe.
 /// </summary>
 /// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>
 internal sealed class CopyRequests(
@@ -72,7 +72,8 @@ internal sealed class CopyRequests(
         }
     }
 
-    private IEnumerable<string> Superseded => health.Contested.Where(file => file.Value.IsSuperseded).Select(file => file.Key);
+    /// <summary>The databases whose files stay in place until their copies have arrived.</summary>
+    private IEnumerable<string> Kept => health.Contested.Where(file => IsKept(file.Value)).Select(file => file.Key);
 
     /// <summary>The leader no longer has the entries that this node needs next. It says so with each heartbeat.</summary>
     public void OnLacksEntries(NodeId leader, LogIndex baseIndex)
@@ -255,7 +256,7 @@ internal sealed class CopyRequests(
                 deferral.OnProgress();
             }
 
-            if (isArriving || _arrived.Count > 0 || (databases.Missing.All.IsEmpty && !Superseded.Any()))
+            if (isArriving || _arrived.Count > 0 || (databases.Missing.All.IsEmpty && !Kept.Any()))
             {
                 _busyAtMs = time.GetTickMs();
             }
@@ -289,6 +290,8 @@ internal sealed class CopyRequests(
         }
     }
 
+    private static bool IsKept(FileHealth file) => file.IsSuperseded || file.HasDonor;
+
     private static void Delete(List<ReceivedSnapshot> snapshots) => snapshots.ForEach(unused => FileRemoval.DeleteFolder(unused.Folder));
 
     /// <summary>Whether a copy includes every entry from whose vote this node has abstained. The caller holds the lock.</summary>
@@ -307,7 +310,7 @@ internal sealed class CopyRequests(
 
         // Databases that were written lately come first, because clients probably wait for them.
         bool IsWantedNow(string name) => IsWanted(name, deferred);
-        var names = deferred?.Positions.Keys ?? databases.Missing.All.Keys.Concat(Superseded).Append(DatabaseName.Cluster);
+        var names = deferred?.Positions.Keys ?? databases.Missing.All.Keys.Concat(Kept).Append(DatabaseName.Cluster);
         turns.Advance(isArriving, IsWantedNow, round: names.Where(IsWantedNow).OrderByDescending(databases.PositionOf));
         if (turns.Current is not { } turn)
         {
@@ -346,7 +349,7 @@ internal sealed class CopyRequests(
         }
 
         return deferred is null
-            ? databases.Missing.Contains(name) || health.Of(name).IsSuperseded
+            ? databases.Missing.Contains(name) || IsKept(health.Of(name))
             : databases.Names.Contains(name)
                 && !databases.Missing.Contains(name)
                 && deferred.Positions.GetValueOrDefault(name) > databases.PositionOf(name);

@@ -121,7 +121,10 @@ internal sealed partial class CopyTurns(
             return null;
         }
 
-        if ((name, donor) != (Current?.Name, Current?.Donor) && health.Of(name) is { Reason: not null, IsOutdated: false })
+        if (
+            (name, donor) != (Current?.Name, Current?.Donor)
+            && health.Of(name) is { Reason: not null, IsOutdated: false } or { HasDonor: true }
+        )
         {
             LogAsks(name == DatabaseName.Cluster ? "the cluster's file" : $"the database \"{name}\"", donor);
         }

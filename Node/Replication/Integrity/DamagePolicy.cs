@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
+using DistDb.Node.Disk;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Transport;
@@ -8,12 +9,16 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Decides whether a database that SQLite finds damaged is replaced with a copy from another node at once, or kept until a comparison has
-/// shown whether another node has a better one.
+/// Decides what happens to a damaged database. One with a wrong checksum is certainly damaged, and is kept until its copy has arrived
+/// (ADR 60). One that only SQLite finds damaged is replaced at once, or kept until a comparison has shown whether another node has a better
+/// one. Thread safe.
 /// </summary>
 internal sealed class DamagePolicy(
     NodeId self,
     DatabaseSet databases,
+    DiskAccount disk,
+    HealthMonitor health,
+    RepairCoordinator repair,
     ReplicaVerifier verifier,
     MemberDirectory directory,
     IPeerTransport transport,
@@ -30,13 +35,39 @@ internal sealed class DamagePolicy(
     private readonly Lock _lock = new();
     private long _nextCheckAtMs;
 
+    /// <summary>Whether this node is the only member, so that no copy can ever arrive.</summary>
+    public bool IsAlone => directory.Peers.Count == 0;
+
     /// <summary>
-    /// Called if a client's statement reports damage. Returns whether the database is kept. It is replaced at once only if the structure of
-    /// its file is damaged, it was intact in a comparison, and the other voters can send a copy. Thread safe.
+    /// Notes the wrong checksums that any reader has met, including backups and comparisons, and whether their databases have a donor now.
+    /// Called every few dozen milliseconds.
+    /// </summary>
+    public void Sweep()
+    {
+        var damaged = disk.DamagedFiles.Select(databases.NameOf).OfType<string>().ToList();
+        damaged.ForEach(NoteDamagedPage);
+
+        // A reader can report a page just while a restore replaces its file.
+        foreach (var name in health.Faulty.Where(file => file.Value.HasDamagedPage).Select(file => file.Key).Except(damaged))
+        {
+            repair.ForgetDamagedPage(name);
+        }
+    }
+
+    /// <summary>
+    /// Called if a client's statement reports damage. Returns whether the database stays in use, so that the statement fails for good. If
+    /// only SQLite reports the damage, the database is replaced only if the structure of its file is damaged, it was intact in a
+    /// comparison, and the other voters can send a copy.
     /// </summary>
     public bool KeepsDamaged(StorageFailedException error)
     {
         var name = databases.NameOf(error.Path) ?? DatabaseName.Main.Value;
+        if (error.IsOfChecksum)
+        {
+            NoteDamagedPage(name);
+            return health.CanServe(name);
+        }
+
         NodeId[] others = [.. directory.Membership.Voters.Where(v => v != self && transport.StateOf(v).IsConnected)];
         if (
             others.Length > 0
@@ -49,6 +80,19 @@ internal sealed class DamagePolicy(
 
         verifier.Suspect(name);
         return true;
+    }
+
+    private void NoteDamagedPage(string name)
+    {
+        var hasDonor = directory.Peers.Any(peer => reports.IsTrusted(peer, name));
+        if (name != DatabaseName.Cluster)
+        {
+            repair.NoteDamagedPage(name, hasDonor);
+        }
+        else if (hasDonor)
+        {
+            repair.Condemn(new(RepairCoordinator.DescribeDamagedPage(name)));
+        }
     }
 
     /// <summary>Whether a short check finds the file damaged now.</summary>

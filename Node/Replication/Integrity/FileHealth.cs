@@ -47,6 +47,18 @@ internal sealed record FileHealth
     /// <summary>While the file is <see cref="ContentState.Superseded"/>, the entry whose vote it has lost.</summary>
     public LogIndex LostVoteAt { get; private init; }
 
+    /// <summary>
+    /// Whether a page of the file has had a wrong checksum. The file stays in place and follows the log until a copy has arrived, because
+    /// only a complete copy proves that the donor's file is better. Otherwise two damaged nodes would both give up their files.
+    /// </summary>
+    public bool HasDamagedPage { get; private init; }
+
+    /// <summary>
+    /// Whether the file <see cref="HasDamagedPage"/>, and a peer seems to have a good one. Clients are then better served by that peer.
+    /// Without one, they use this file, and only the statements that need the page fail.
+    /// </summary>
+    public bool HasDonor { get; private init; }
+
     /// <summary>The copies that have replaced bad content since a comparison last confirmed the file.</summary>
     public int RepairCount { get; private init; }
 
@@ -69,16 +81,19 @@ internal sealed record FileHealth
     public bool IsStoppedByBug => Divergence is { IsOfBug: true };
 
     /// <summary>Whether clients are served at all.</summary>
-    public bool CanServe => !IsBeingReplaced && !IsSuperseded && Divergence is null;
+    public bool CanServe => !IsBeingReplaced && !IsSuperseded && Divergence is null && !HasDonor;
 
-    /// <summary>Whether nothing is known to be wrong with the content.</summary>
-    public bool IsSound => State == ContentState.Good && Divergence is null;
+    /// <summary>Whether nothing is known to be wrong with the content that the file returns.</summary>
+    public bool IsSound => State == ContentState.Good && Divergence is null && !HasDonor;
 
-    /// <summary>Whether the content is good enough for strong reads, to execute writes as the leader, and to be copied.</summary>
+    /// <summary>Whether the content is good enough for strong reads, and to execute writes as the leader.</summary>
     public bool IsTrusted => IsSound && !IsDisputed && DifferenceAt is null;
 
-    /// <summary>Whether the node's status shows a repair for it: it serves no clients, or waits for a decision.</summary>
-    public bool NeedsAttention => !CanServe || IsDisputed || DifferenceAt is not null;
+    /// <summary>Whether a peer may copy the file.</summary>
+    public bool MayBeCopied => IsTrusted && !HasDamagedPage;
+
+    /// <summary>Whether the node's status shows a repair for it: it serves no clients, or waits for a decision or a copy.</summary>
+    public bool NeedsAttention => !CanServe || IsDisputed || DifferenceAt is not null || HasDamagedPage;
 
     /// <summary>
     /// Its part of <see cref="HealthMonitor.Trouble"/>. A lane that waits at an entry is the worst, because its node cannot truncate its
@@ -87,7 +102,7 @@ internal sealed record FileHealth
     public int Trouble =>
         Divergence is not null ? 3
         : !IsSound ? 2
-        : !IsTrusted ? 1
+        : !MayBeCopied ? 1
         : 0;
 
     /// <summary>A comparison has confirmed the content.</summary>
@@ -100,7 +115,7 @@ internal sealed record FileHealth
                 State = ContentState.Good,
                 RepairCount = 0,
                 DifferenceAt = null,
-                Since = default,
+                Since = HasDamagedPage ? Since : default,
                 Divergence = Divergence is { IsApplied: true } ? null : Divergence,
             };
 
@@ -117,9 +132,30 @@ internal sealed record FileHealth
             ? this with
             {
                 DifferenceAt = null,
-                Since = Reason is null ? default : Since,
+                Since = Reason is null && !HasDamagedPage ? default : Since,
             }
             : this;
+
+    /// <summary>A page has had a wrong checksum, now or earlier.</summary>
+    /// <param name="hasDonor">Whether a peer seems to have a good file now. It does not count once several copies were bad.</param>
+    public FileHealth FoundDamagedPage(bool hasDonor, DateTimeOffset now) =>
+        IsBeingReplaced
+            ? this
+            : this with
+            {
+                HasDamagedPage = true,
+                HasDonor = hasDonor && RepairCount < RepairCountMax,
+                Since = Since == default ? now : Since,
+            };
+
+    /// <summary>The damaged page belonged to a file that is gone.</summary>
+    public FileHealth LostDamagedPage() =>
+        this with
+        {
+            HasDamagedPage = false,
+            HasDonor = false,
+            Since = Reason is null && DifferenceAt is null ? default : Since,
+        };
 
     /// <summary>The file has lost the vote about an entry.</summary>
     /// <param name="reason">Why, as a sentence.</param>
@@ -164,6 +200,8 @@ internal sealed record FileHealth
             MinIndex = minIndex,
             Divergence = null,
             DifferenceAt = null,
+            HasDamagedPage = false,
+            HasDonor = false,
         };
     }
 

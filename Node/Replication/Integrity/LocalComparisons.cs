@@ -48,6 +48,9 @@ internal sealed class LocalComparisons(
 
     // The last request of each node that came before its entry.
     private readonly Dictionary<NodeId, ComparisonRequest> _early = [];
+
+    // For each repaired database, the last entry at which a comparison can have seen its old file.
+    private readonly Dictionary<string, LogIndex> _replacedAt = [];
     private LogIndex? _firstRead;
 
     /// <summary>Whether this node has had its current content since it took part in a comparison at this entry or an earlier one.</summary>
@@ -57,13 +60,26 @@ internal sealed class LocalComparisons(
     {
         lock (_lock)
         {
-            if (!(_firstRead <= index))
+            if (!(_firstRead <= index) || (database is not null && index <= _replacedAt.GetValueOrDefault(database)))
             {
                 return false;
             }
         }
 
         return database is null || !(copies.IndexOf(database) >= index);
+    }
+
+    /// <summary>
+    /// Notes that a copy has replaced a bad file. The copy's own entry does not tell when: a damaged file takes part in comparisons until
+    /// its copy arrives, and their results would condemn the new file.
+    /// </summary>
+    public void NoteReplaced(string database)
+    {
+        var dispatched = position.Dispatched;
+        lock (_lock)
+        {
+            _replacedAt[database] = dispatched;
+        }
     }
 
     /// <summary>The rows that a comparison has read so far.</summary>

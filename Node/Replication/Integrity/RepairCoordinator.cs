@@ -37,6 +37,11 @@ internal sealed partial class RepairCoordinator(
     /// <summary>The message for operators if there is no other node to copy the content from.</summary>
     public const string NoDonor = "No other node has a good copy: stop this node and restore its folder from a backup.";
 
+    /// <summary>The message for operators if a file with a damaged page cannot be replaced.</summary>
+    public const string KeepsDamaged =
+        "No node with a good copy can be reached, so this node keeps the file. Statements that need the page fail, and so do backups. "
+        + "Start the other nodes, restore the database from a backup, or import a copy of the file.";
+
     /// <summary>The message for operators if the repair has given up.</summary>
     public static readonly string BeyondRepair =
         $"This node has stopped repairing itself, because {FileHealth.RepairCountMax} copies in a row were bad after their arrival. "
@@ -50,6 +55,10 @@ internal sealed partial class RepairCoordinator(
     /// <summary>Nodes as text, such as <c>nodes 1 and 2</c>.</summary>
     internal static string Names(IReadOnlyList<NodeId> nodes) =>
         nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
+
+    /// <summary>The problem of a file that <see cref="FileHealth.HasDamagedPage"/>, as a sentence.</summary>
+    internal static string DescribeDamagedPage(string name) =>
+        $"A page of this node's database \"{name}\" has a wrong checksum, because the disk or another program has changed it.";
 
     /// <summary>Takes note of what the start has found.</summary>
     /// <param name="cluster">The health of the cluster's file.</param>
@@ -107,6 +116,21 @@ internal sealed partial class RepairCoordinator(
 
     /// <inheritdoc cref="FileHealth.Disputed"/>
     public void Dispute(string name, bool isDisputed) => health.Update(name, file => file.Disputed(isDisputed));
+
+    /// <inheritdoc cref="FileHealth.FoundDamagedPage"/>
+    public void NoteDamagedPage(string name, bool hasDonor)
+    {
+        var isNew = health.Of(name) is { HasDamagedPage: false, IsBeingReplaced: false };
+        health.Update(name, file => file.FoundDamagedPage(hasDonor, Now));
+        if (isNew)
+        {
+            Withdrawn?.Invoke(name);
+            LogDamagedPage(DescribeDamagedPage(name), hasDonor ? "This node replaces the file with a copy." : KeepsDamaged);
+        }
+    }
+
+    /// <inheritdoc cref="FileHealth.LostDamagedPage"/>
+    public void ForgetDamagedPage(string name) => health.Update(name, file => file.LostDamagedPage());
 
     /// <summary>A comparison has outvoted a file. It stays in place, but no peer may copy it.</summary>
     public void Outvote(string name) => Withdraw(name, file => file.FoundDifferent());
@@ -239,8 +263,9 @@ internal sealed partial class RepairCoordinator(
 
         // The whole folder may have been deleted.
         var name = (File.Exists(databases.ClusterPath) ? databases.NameOf(path) : null) ?? DatabaseName.Cluster;
-        Condemn(new(reason, name));
-        if (worker.Step.Scope?.Lane == DatabaseName.Cluster && name != DatabaseName.Cluster)
+        var isOfOperation = worker.Step.Scope?.Lane == DatabaseName.Cluster && name != DatabaseName.Cluster;
+        Condemn(new(reason, name) { IsObsolete = isOfOperation && worker.Step is WriteStep.Replay or WriteStep.Commit });
+        if (isOfOperation)
         {
             // The operation runs again when the database is set aside.
             scheduler.Discard(worker);
@@ -565,6 +590,9 @@ internal sealed partial class RepairCoordinator(
         Message = "This node's database \"{Database}\" differs from another node's. It accepts no writes until a comparison has a verdict."
     )]
     private partial void LogContradicted(string database);
+
+    [LoggerMessage(EventId = 485, Level = LogLevel.Error, Message = "{Reason} {Advice}")]
+    private partial void LogDamagedPage(string reason, string advice);
 
     [LoggerMessage(EventId = 426, Level = LogLevel.Information, Message = "Repair: {What} moved to {File}.")]
     private partial void LogMovedAside(string what, string file);

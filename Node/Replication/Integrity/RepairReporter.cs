@@ -72,6 +72,15 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
             return RepairStatus.Of(reason, file.Since, step, file.QuarantineFolder);
         }
 
+        if (file.HasDamagedPage)
+        {
+            var step =
+                file.HasDonor ? requests.Describe(name)
+                : file.RepairCount >= FileHealth.RepairCountMax ? RepairCoordinator.BeyondRepair
+                : RepairCoordinator.KeepsDamaged;
+            return RepairStatus.Of(RepairCoordinator.DescribeDamagedPage(name), file.Since, step);
+        }
+
         return divergences.Describe(name);
     }
 

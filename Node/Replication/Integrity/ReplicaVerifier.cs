@@ -94,6 +94,7 @@ internal sealed class ReplicaVerifier(
     /// <summary>Has the new content of a database compared soon. It is not confirmed until then.</summary>
     public void Replaced(string database)
     {
+        local.NoteReplaced(database);
         lock (_lock)
         {
             _schedule.Replaced(database);

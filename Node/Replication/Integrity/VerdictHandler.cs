@@ -26,7 +26,7 @@ internal sealed partial class VerdictHandler(
     /// <summary>What another node must know about its copy of a file; null if the file must not be copied.</summary>
     public (ulong Origin, bool IsConfirmed)? DescribeCopy(string name)
     {
-        if (!health.IsTrusted(name))
+        if (!health.IsTrusted(name) || health.Of(name).HasDamagedPage)
         {
             return null;
         }
@@ -107,8 +107,8 @@ internal sealed partial class VerdictHandler(
         }
 
         // A file is given up only if another node has a healthy one. If all nodes had the same damage and each moved its file aside, a
-        // database with one bad page would become one that no node has. The only node of a cluster goes on from here, and stops.
-        if (!isOfContent || result.HealthOf(Self) < ComparisonVerdict.Differs || (healthy.Length == 0 && result.Nodes.Count > 1))
+        // database with one bad page would become one that no node has.
+        if (!isOfContent || result.HealthOf(Self) < ComparisonVerdict.Differs || healthy.Length == 0)
         {
             return;
         }

@@ -113,7 +113,10 @@ internal sealed class ReadGuard(
                 return DatabaseWriter.Damaged(e);
             }
 
-            repair.Condemn(new($"A query found damage. {databases.DescribeDamage(e)}", database));
+            if (!e.IsOfChecksum)
+            {
+                repair.Condemn(new($"A query found damage. {databases.DescribeDamage(e)}", database));
+            }
         }
 
         return null;

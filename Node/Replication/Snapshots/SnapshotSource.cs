@@ -65,7 +65,10 @@ internal sealed class SnapshotSource(
     public void OnFailure(Exception error)
     {
         var path = error is StorageFailedException { IsDamage: true } failed ? failed.Path : (error as DatabaseTamperedException)?.Path;
-        if (databases.NameOf(path) is { } damaged)
+
+        // A database with a wrong checksum stays in place: the peer may have none at all, or a damaged one too.
+        var isKept = error is StorageFailedException { IsOfChecksum: true };
+        if (databases.NameOf(path) is { } damaged && !isKept)
         {
             // A comparison could not confirm this: it needs a majority, which may need this snapshot.
             onDamage(damaged, error.Message);

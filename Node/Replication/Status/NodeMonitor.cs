@@ -59,7 +59,10 @@ internal sealed class NodeMonitor(
             replica.Disks.Report(replica.Position.Applied)
         )
         {
-            Suspects = [.. replica.Health.Files.Where(file => !file.Value.IsTrusted).Select(file => file.Key).Take(NodeReport.SuspectsMax)],
+            Suspects =
+            [
+                .. replica.Health.Files.Where(file => !file.Value.MayBeCopied).Select(file => file.Key).Take(NodeReport.SuspectsMax),
+            ],
             Holdings = replica.Holdings.Own,
             IsCopying = replica.Receiver.Progress is not null,
         };

@@ -483,6 +483,11 @@ internal sealed class LeaderTransactions(
             (outcome, entry) = (new(null, InternalErrors.Failure, IsOver: true), null);
             throw;
         }
+        catch (StorageFailedException e) when (e.IsOfChecksum)
+        {
+            (outcome, entry) = (new(null, DatabaseWriter.Damaged(e) with { Code = FailureCode.TransactionLost }, IsOver: true), null);
+            throw;
+        }
         finally
         {
             Change(() =>

@@ -207,6 +207,7 @@ internal sealed class DatabaseBackups(
                 IsLost = isLost,
                 Problem =
                     isLost ? Lineage.LackOfMain
+                    : health.Of(database).HasDamagedPage ? RepairCoordinator.DescribeDamagedPage(database)
                     : content.Unreached.Contains(database) || !(isStrong ? health.IsTrusted(database) : health.CanServe(database))
                         ? DescribeProblem(database)
                     : null,

@@ -279,7 +279,8 @@ internal sealed class DatabaseLoader(
         HasTimelines ? load with { Origin = origin } : load;
 
     /// <summary>Whether this node has no file of a database from which a restore could take the idempotency keys.</summary>
-    private bool IsUnusable(string name) => databases.Missing.Contains(name) || availability.IsStoppedByBug(name);
+    private bool IsUnusable(string name) =>
+        databases.Missing.Contains(name) || availability.IsStoppedByBug(name) || availability.HasDamagedPage(name);
 
     /// <summary>
     /// Moves a file into a staging database, from its end, so that it shrinks while the copies grow. Returns null when it is complete.

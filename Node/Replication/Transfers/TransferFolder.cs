@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Disk;
 using DistDb.Node.Storage;
 
@@ -19,6 +20,11 @@ internal sealed partial class TransferFolder(NodeFolder folder, ILogger logger)
     public Failure ReportFailure(Exception exception)
     {
         LogCopyFailed(exception.Message);
+        if (exception is StorageFailedException { IsOfChecksum: true } damage)
+        {
+            return DatabaseWriter.Damaged(damage) with { Code = FailureCode.Repairing };
+        }
+
         return DiskFullException.Find(exception) is { } full
             ? SqliteErrors.DiskFull(full)
             : new(

@@ -73,7 +73,17 @@ internal sealed class BatchExecutor(
         catch (Exception e) when (batch.ProposedAt == 0)
         {
             QueuedWrite[] writes = [.. batch.Writes.Concat(candidates).DistinctBy(w => w.Command.Id).OrderBy(w => w.Command.Id.Sequence)];
-            if (!InternalErrors.IsBug(e))
+            var failure = e switch
+            {
+                _ when InternalErrors.IsBug(e) => InternalErrors.Failure,
+
+                // An operation does not wait for a repair, because all later operations would wait behind it.
+                StorageFailedException { IsOfChecksum: true } damage
+                    when damage.Path != databases.ClusterPath && (admission.KeepsDamaged(damage) || step.Operation is not null) =>
+                    DatabaseWriter.Damaged(damage),
+                _ => null,
+            };
+            if (failure is null)
             {
                 // The database cannot be used, and nothing was proposed. The next leader can execute the writes at once.
                 queue.PutBack(writes, batch.Term);
@@ -83,7 +93,7 @@ internal sealed class BatchExecutor(
             errors.Contain(batch.Scope.Lane, e);
             if (writes is [var culprit])
             {
-                Refuse(culprit, batch.Term, InternalErrors.Failure);
+                Refuse(culprit, batch.Term, failure);
             }
             else
             {

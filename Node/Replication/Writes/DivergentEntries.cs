@@ -47,7 +47,8 @@ internal sealed class DivergentEntries(
     /// <param name="worker">Has the lane, and has rolled back.</param>
     /// <param name="name">The database.</param>
     /// <param name="index">The last entry of the step.</param>
-    public void OnBug(Worker worker, string name, LogIndex index)
+    /// <param name="error">The bug; or a wrong checksum, on the only node of a cluster.</param>
+    public void OnBug(Worker worker, string name, LogIndex index, Exception error)
     {
         if (worker.Step is WriteStep.Commit)
         {
@@ -60,7 +61,9 @@ internal sealed class DivergentEntries(
             return;
         }
 
-        var reason = $"A bug in DistDb keeps this node from applying entry {index} to the database \"{name}\" (event 444).";
+        var reason = InternalErrors.IsBug(error)
+            ? $"A bug in DistDb keeps this node from applying entry {index} to the database \"{name}\" (event 444)."
+            : $"A damaged page keeps this node from applying entry {index} to the database \"{name}\", which must be restored.";
         var effect = replayed.OverruledAt(index) ?? EffectDigest.OfBug(self.Value);
         handler.OnDiffered(new(index, effect, reason, time.GetUtcNow(), IsOfCommit: false, name) { IsOfBug = true });
     }

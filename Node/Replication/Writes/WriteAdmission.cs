@@ -40,6 +40,9 @@ internal sealed class WriteAdmission(
         bool MayNeedNoRoom() => candidates.Exists(w => w.Command is not { IsPlain: true, IdempotencyKey: null }) && databases.HasOpen(lane);
     }
 
+    /// <inheritdoc cref="DamagePolicy.KeepsDamaged"/>
+    public bool KeepsDamaged(StorageFailedException error) => damage.KeepsDamaged(error);
+
     /// <summary>What a write may do while it runs.</summary>
     public WriteRights RightsOf(QueuedWrite write, BatchRun run) =>
         new(MayChangeSchema: run.Rules.MayChangeSchema(write.SchemaNode, write.Command.Client), write.Command.Role, write.ResultBytesMax)

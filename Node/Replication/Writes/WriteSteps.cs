@@ -21,6 +21,8 @@ internal sealed class WriteSteps(
     EntryApplier entries,
     DivergentEntries divergent,
     RepairCoordinator repair,
+    DamagePolicy damage,
+    HealthMonitor health,
     SnapshotInstaller snapshots,
     LogRetention retention,
     InternalErrors errors
@@ -64,6 +66,21 @@ internal sealed class WriteSteps(
             _ => false,
         };
 
+    /// <summary>
+    /// Whether a database keeps its file although a step has met a wrong checksum. A lane that cannot apply a committed entry needs a copy,
+    /// so it gives up the file. The only node of a cluster stops that lane instead, as after a bug, and continues with the others.
+    /// </summary>
+    private bool KeepsFile(WriteStep step, Exception error) =>
+        error is StorageFailedException { IsOfChecksum: true, Path: var path }
+        && databases.NameOf(path) is { } name and not DatabaseName.Cluster
+        && name == LaneOf(step)
+        && step switch
+        {
+            WriteStep.Execute or WriteStep.Transact or WriteStep.Compact => true,
+            WriteStep.Replay or WriteStep.Commit({ Stage: not EntryStage.Applied }) or WriteStep.Record => damage.IsAlone,
+            _ => false,
+        };
+
     private static string? LaneOf(WriteStep step) => step is WriteStep.Overrule(_, var entry) ? entry.Scope.Lane : step.Scope?.Lane;
 
     private void PerformOrContain(Worker worker, WriteStep step)
@@ -72,12 +89,12 @@ internal sealed class WriteSteps(
         {
             Perform(worker, step);
         }
-        catch (Exception e) when (IsContainable(step, e))
+        catch (Exception e) when (IsContainable(step, e) || KeepsFile(step, e))
         {
             // An open entry is lost with the connection. If it is committed, the lane gets it again from the log.
             var name = LaneOf(step)!;
             errors.Contain(name, e);
-            if (step is not (WriteStep.Compact or WriteStep.Overrule))
+            if (step is not (WriteStep.Compact or WriteStep.Overrule or WriteStep.Execute))
             {
                 transactions.EntryDiscarded(scheduler.Discard(worker));
             }
@@ -85,13 +102,13 @@ internal sealed class WriteSteps(
             switch (step)
             {
                 case WriteStep.Replay(var next):
-                    divergent.OnBug(worker, name, next[^1].Index);
+                    divergent.OnBug(worker, name, next[^1].Index, e);
                     break;
                 case WriteStep.Commit(var entry):
-                    divergent.OnBug(worker, name, entry.Index);
+                    divergent.OnBug(worker, name, entry.Index, e);
                     break;
                 case WriteStep.Overrule(_, var entry):
-                    divergent.OnBug(worker, name, entry.Index);
+                    divergent.OnBug(worker, name, entry.Index, e);
                     break;
                 case WriteStep.Transact:
                     // Other transactions may have waited behind the one that has failed.
@@ -152,11 +169,15 @@ internal sealed class WriteSteps(
                 repair.SetAllAside(request.Reason);
                 break;
             case WriteStep.SetAside(var request):
-                transactions.EntryDiscarded(scheduler.Discard(worker));
-                transactions.DatabaseGone(request.Database);
-                repair.SetAside(request);
+                SetAside(worker, request);
                 break;
             case WriteStep.InstallOne(var snapshot):
+                if (health.Of(snapshot.Database) is { HasDamagedPage: true, IsStopped: false })
+                {
+                    // The donor has checked every page that it has sent.
+                    SetAside(worker, new(RepairCoordinator.DescribeDamagedPage(snapshot.Database), snapshot.Database));
+                }
+
                 if (repair.TryReplace(snapshot))
                 {
                     // The lane may have been waiting at a divergent entry, which the copy includes.
@@ -190,6 +211,13 @@ internal sealed class WriteSteps(
             default:
                 throw new UnreachableException(step.GetType().Name);
         }
+    }
+
+    private void SetAside(Worker worker, RepairRequest request)
+    {
+        transactions.EntryDiscarded(scheduler.Discard(worker));
+        transactions.DatabaseGone(request.Database);
+        repair.SetAside(request);
     }
 
     private void Checkpoint(LogIndex index)

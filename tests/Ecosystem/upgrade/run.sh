@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Upgrades a cluster under load from an earlier version to this one, node by node: postponed, back again, and completely.
+# Upgrades a cluster under load from an earlier version to this one: node by node if the two can work together, and otherwise all at once.
 # Usage: tests/run.sh upgrade [REVISION]
-#   REVISION  the earlier version; default: the oldest in tests/Fixtures/release-*.commit, which speaks ProtocolVersion.Oldest
+#   REVISION  the earlier version; default: the newest in tests/Fixtures/release-*.commit
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
-release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | sed -n 1p)
+release=$(find tests/Fixtures -name 'release-*.commit' | sort --version-sort | tail -n 1)
 revision=${1:-$(cat "$release")}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -148,7 +148,7 @@ internal abstract class Workload(RandomCluster cluster)
         && (
             failure.Code == FailureCode.Cancelled
             || failure.Detail == InternalErrors.Failure.Detail
-            || (failure.SqliteCode == SQLitePCL.raw.SQLITE_CORRUPT && cluster.HasDamagedFiles)
+            || (failure.SqliteCode == Node.Database.Native.CountedVfs.WrongChecksum && cluster.HasDamagedFiles)
         );
 
     /// <summary>The operator retries or discards the conflicts of a database on a random node.</summary>

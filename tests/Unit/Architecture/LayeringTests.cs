@@ -192,6 +192,7 @@ public sealed partial class LayeringTests
     [
         "DurableFile",
         "StagedFile",
+        "FileChecksums",
         "DiskFile",
         "PlainSqlite",
         "DatabaseFile",

@@ -345,8 +345,7 @@ public sealed class IdempotencyTests : IDisposable
         /// <summary>Takes over the keys of a database, as a restore does.</summary>
         public void CopyFrom(string path)
         {
-            using var connection = new SqliteConnection($"Data Source={Path.Combine(_folder.FullName, "main.db")};Pooling=False");
-            connection.Open();
+            using var connection = Node.Database.Files.PlainSqlite.Open(Path.Combine(_folder.FullName, "main.db"));
             using var command = connection.CreateCommand();
             command.CommandText = $"ATTACH $path AS source; {IdempotencyStore.CopyWithoutResults}";
             command.Parameters.AddWithValue("$path", path);

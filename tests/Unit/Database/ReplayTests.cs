@@ -1,7 +1,6 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support.Sql;
-using Microsoft.Data.Sqlite;
 using static DistDb.Tests.Support.Sql.TestDatabase;
 
 namespace DistDb.Tests.Unit.Database;
@@ -131,10 +130,9 @@ public sealed class ReplayTests : IDisposable
     [Fact]
     public void Internal_table_of_a_later_version_is_added_to_a_file()
     {
-        using (var connection = new SqliteConnection($"Data Source={_database.Path};Pooling=False"))
+        using (var connection = Node.Database.Files.PlainSqlite.Open(_database.Path))
         {
             _database.Writer.Dispose();
-            connection.Open();
             using var command = connection.CreateCommand();
             command.CommandText = "DROP TABLE _distdb_request_totals";
             command.ExecuteNonQuery();

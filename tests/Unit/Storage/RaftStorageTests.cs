@@ -314,13 +314,13 @@ public sealed class RaftStorageTests : IDisposable
 
     [Theory]
     [InlineData(6)]
-    [InlineData(10)]
+    [InlineData(11)]
     public void Unknown_formats_are_rejected_without_a_change(byte format)
     {
         var bytes = CloseWithFormat(format);
         File.WriteAllBytes(FilePath, bytes);
 
-        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage($"*has format {format}*reads formats 7 to 9*");
+        this.Invoking(_ => Open()).Should().Throw<RaftStorageException>().WithMessage($"*has format {format}*reads formats 7 to 10*");
         File.ReadAllBytes(FilePath).Should().Equal(bytes);
     }
 
@@ -337,12 +337,14 @@ public sealed class RaftStorageTests : IDisposable
     [Fact]
     public void Raised_format_is_kept_when_the_file_is_opened_or_written_again()
     {
+        File.WriteAllBytes(FilePath, CloseWithFormat(9));
+        _storage = Open();
         _storage.RaiseFormat();
         Reopen();
         File.Delete(FilePath);
         _storage.RestoreFile();
 
-        StoredFormat().Should().Be(9);
+        StoredFormat().Should().Be(10);
     }
 
     [Fact]

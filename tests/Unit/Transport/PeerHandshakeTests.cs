@@ -86,14 +86,21 @@ public sealed class PeerHandshakeTests
     [Fact]
     public void Nodes_of_the_previous_release_are_accepted_until_the_cluster_has_left_their_protocol()
     {
-        var old = _one with { Protocol = ProtocolVersion.Oldest };
-        var upgraded = _zero with { ClusterProtocol = ProtocolVersion.Current };
+        var (old, next) = (_one, _zero with { Protocol = ProtocolVersion.Current + 1 });
+        var upgraded = next with { ClusterProtocol = next.Protocol };
 
-        PeerIdentity.Incompatibility(_zero, old).Should().BeNull();
+        PeerIdentity.Incompatibility(next, old).Should().BeNull();
         PeerIdentity.Incompatibility(upgraded, old).Should().Match("*cannot be downgraded*start node 1 with DistDb *");
         PeerIdentity.Incompatibility(old, upgraded).Should().Be(PeerIdentity.Incompatibility(upgraded, old));
-        PeerIdentity.Incompatibility(upgraded, _one with { PostponesUpgrade = true }).Should().BeNull();
+        PeerIdentity.Incompatibility(upgraded, _one with { Protocol = next.Protocol, PostponesUpgrade = true }).Should().BeNull();
     }
+
+    [Fact]
+    public void Node_without_checksums_is_rejected_with_advice() =>
+        PeerIdentity
+            .Incompatibility(_zero, _one with { Protocol = ProtocolVersion.Release06, Version = "0.6.0" })
+            .Should()
+            .Match("node 1 runs DistDb 0.6.0*no checksums; stop all nodes*");
 
     [Fact]
     public void Hello_of_the_previous_release_is_accepted()
@@ -113,17 +120,6 @@ public sealed class PeerHandshakeTests
         var reader = new WireReader(writer.Written.Span[..^3]);
 
         PeerIdentity.Incompatibility(_zero, PeerIdentity.Read(ref reader)).Should().Match("*version 17*upgraded to DistDb 0.5.0 first");
-    }
-
-    [Fact]
-    public void New_node_does_not_join_a_cluster_that_still_uses_the_protocol_of_version_0_4()
-    {
-        var unformed = _one with { Protocol = ProtocolVersion.Oldest, ClusterProtocol = ProtocolVersion.Unmarked };
-        var member = unformed with { ClusterId = Guid.NewGuid(), HasHistory = true };
-
-        PeerIdentity.Incompatibility(_zero, member).Should().Match("*protocol of DistDb 0.4*without --postpone-upgrade");
-        PeerIdentity.Incompatibility(_zero, unformed).Should().BeNull("0.5.0 reports that version before its cluster has an id");
-        PeerIdentity.Incompatibility(_zero with { HasHistory = true }, member).Should().BeNull("it also does so during a repair");
     }
 
     [Theory]

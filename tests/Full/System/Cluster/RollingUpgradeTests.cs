@@ -10,6 +10,7 @@ namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
 /// Replaces the program of one node after the other under load: with a postponed upgrade, back to the old one, and with a complete upgrade.
+/// If this release cannot work with the previous one, it kills all nodes instead, and starts them with the new program.
 /// The cluster has tokens, backups and an archive, and clients of both versions. <c>tests/run.sh upgrade</c> provides the previous one.
 /// </summary>
 [Trait("Suite", "upgrade")]
@@ -19,6 +20,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
     private readonly ConcurrentQueue<string> _acknowledged = [];
     private volatile bool _isDone;
+
+    private static bool IsRolling => ProtocolVersion.OldestPeer < ProtocolVersion.Current;
 
     /// <param name="isLeaderFirst">Whether the leader is replaced first, or last.</param>
     /// <param name="needsSnapshots">Whether each node stays down until it needs a snapshot, at first from the other version.</param>
@@ -62,11 +65,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
         try
         {
-            await ReplaceAllAsync(DistDbProcess.Executable, "--postpone-upgrade");
-            await WaitForProtocolAsync(cluster, ProtocolVersion.Oldest);
-            (await cluster.Master.GetAsync("/cluster")).Text.Should().Contain("is not complete, because node 0 postpones the upgrade");
-            await ReplaceAllAsync(previous);
-            await ReplaceAllAsync(DistDbProcess.Executable);
+            await (IsRolling ? UpgradeOneByOneAsync() : UpgradeAtOnceAsync());
             await WaitForProtocolAsync(cluster, ProtocolVersion.Current);
             (await cluster.Master.ExecAsync(Update)).Status.Should().Be(200);
             await RunToolAsync(cluster, previous, "backup --to after.tar");
@@ -84,6 +83,30 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         output.WriteLine($"{_acknowledged.Count} writes and as many strong reads succeeded.");
         await CheckRestoresAsync(cluster);
         await CheckRefusalsAsync(cluster, previous);
+
+        async Task UpgradeOneByOneAsync()
+        {
+            await ReplaceAllAsync(DistDbProcess.Executable, "--postpone-upgrade");
+            await WaitForProtocolAsync(cluster, ProtocolVersion.OldestPeer);
+            (await cluster.Master.GetAsync("/cluster")).Text.Should().Contain("is not complete, because node 0 postpones the upgrade");
+            await ReplaceAllAsync(previous);
+            await ReplaceAllAsync(DistDbProcess.Executable);
+        }
+
+        async Task UpgradeAtOnceAsync()
+        {
+            await ContinueAsync();
+            foreach (var node in cluster.Nodes)
+            {
+                node.Kill();
+                node.Executable = DistDbProcess.Executable;
+            }
+
+            cluster.StartAll();
+            await cluster.WaitUntilReadyAsync();
+            cluster.Nodes.Should().OnlyContain(node => node.Log.Contains("3 of 3 database files now have checksums"));
+            await ContinueAsync();
+        }
 
         async Task ReplaceAllAsync(string executable, params string[] options)
         {
@@ -143,7 +166,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         joiner.Executable = previous;
         joiner.Start();
         await cluster.WaitUntilAsync("the joining node logs the reason", () =>
-            joiner.Log.Contains("cannot be downgraded, but node 3 supports only", StringComparison.Ordinal)
+            joiner.Log.Contains(IsRolling ? "cannot be downgraded, but node 3 supports only" : "stop all nodes", StringComparison.Ordinal)
         );
     }
 

@@ -56,6 +56,14 @@ public sealed class UpgradeTests(ITestOutputHelper output)
         {
             await cluster.WaitUntilReadyAsync();
             (await cluster.ConvergeAsync()).Should().Be(before, "all that was there is there");
+            cluster
+                .Nodes.SelectMany(node =>
+                    node.DatabaseFiles.Where(file => file.EndsWith(DatabaseFile.Extension, StringComparison.Ordinal))
+                        .Select(file => node.PathOf(Path.GetFileNameWithoutExtension(file)))
+                )
+                .Should()
+                .NotBeEmpty()
+                .And.OnlyContain(path => FileHeader.Read(path)!.HasChecksums);
             var status = (await cluster[2].StatusAsync())!.Value;
             status.GetProperty("master").GetInt32().Should().Be(1, "it had been promoted");
             status.GetProperty("suffrage").GetString().Should().Be("voter");

@@ -129,7 +129,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
         foreach (var node in cluster.Nodes)
         {
             await cluster.WaitUntilAsync(
-                "the comparison after the start is over, so that the write finds the damage",
+                "the comparison after the start is over, so that a client finds the damage",
                 node.HasVerifiedAsync
             );
         }
@@ -137,10 +137,15 @@ public sealed class VerificationTests(ITestOutputHelper output)
         var leader = await cluster.FindLeaderAsync();
         ProcessNode[] others = [.. cluster.Nodes.Where(n => n != leader)];
         FilePages.Replace(leader.DatabasePath, "row 2345", "row 2O45");
-        (await leader.QueryAsync("SELECT count(*) FROM t WHERE name = 'row 2345'"))
-            .Scalar.GetInt32()
-            .Should()
-            .Be(0, "the running node reads what is there now");
+
+        // A client that meets the damage in .NET repeats its query, and sees no error.
+        await using (var client = new DistDb.Data.DistDbConnection($"Servers={leader.Address}"))
+        {
+            await client.OpenAsync();
+            await using var command = client.CreateCommand();
+            command.CommandText = "SELECT count(*) FROM t WHERE name = 'row 2345'";
+            (await command.ExecuteScalarAsync()).Should().Be(1L);
+        }
 
         var written = await others[0].ExecAsync("UPDATE t SET v = -1 WHERE name = 'row 2345'");
         written.Status.Should().Be(200);
@@ -152,7 +157,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
             (await node.ExecAsync("INSERT INTO t VALUES (?, 0, 'more')", Rows + 1 + node.Id)).Status.Should().Be(200);
         }
 
-        await Wait.ForAsync(() => cluster.Logs.Should().Contain("the leader's recorded result is wrong"));
+        await Wait.ForAsync(() => cluster.Logs.Should().Contain("has a wrong checksum"));
         others.Should().OnlyContain(n => !n.QuarantineFiles.Any());
         cluster.Nodes.Should().OnlyContain(n => n.IsRunning);
         await cluster.ConvergeAsync();

@@ -1,0 +1,93 @@
+using DistDb.Node.Database.Native;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Disk;
+using Microsoft.Data.Sqlite;
+
+namespace DistDb.Node.Database.Files;
+
+/// <summary>Operations on the <see cref="PageChecksum"/>s of a whole file, which must be closed.</summary>
+internal static class FileChecksums
+{
+    /// <summary>1 MiB.</summary>
+    private const int PagesAtOnce = 256;
+
+    /// <summary>Stores the checksum of every page, and so accepts the content as it is. The file is not synced.</summary>
+    /// <param name="path">A file that <see cref="FileHeader.HasChecksums"/>, without a write-ahead log.</param>
+    /// <returns>The number of pages that had a checksum which was wrong.</returns>
+    /// <exception cref="IOException">The file cannot be read or written.</exception>
+    public static long Renew(string path, CancellationToken cancellationToken)
+    {
+        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite);
+        var (buffer, disk) = (new byte[PagesAtOnce * PageChecksum.PageBytes], DiskAccount.Of(path));
+        var wrongCount = 0L;
+        for (var offset = 0L; RandomAccess.Read(file, buffer, offset) / PageChecksum.PageBytes is > 0 and var pageCount; )
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var byteCount = pageCount * PageChecksum.PageBytes;
+            for (var at = 0; at < byteCount; at += PageChecksum.PageBytes)
+            {
+                var page = buffer.AsSpan(at, PageChecksum.PageBytes);
+                var number = PageChecksum.NumberAt(offset + at);
+                wrongCount += PageChecksum.IsPresentIn(page) && !PageChecksum.IsValid(page, number) ? 1 : 0;
+                PageChecksum.Store(page, number);
+            }
+
+            CountedFile.Write(disk, newBytes: 0, () => RandomAccess.Write(file, buffer.AsSpan(0, byteCount), offset));
+            offset += byteCount;
+            if (disk != DiskAccount.None && offset % TemporaryFile.UnsyncedBytesMax == 0)
+            {
+                FileSync.Sync(file, path, onlyData: true);
+            }
+        }
+
+        return wrongCount;
+    }
+
+    /// <summary>
+    /// Rewrites a database file of DistDb 0.6 with checksums. A crash leaves the old or the new file, after
+    /// <see cref="FileReplacement.Recover"/>. Does nothing if the file already has checksums.
+    /// </summary>
+    /// <param name="extensions">The extensions that the database may use.</param>
+    /// <returns>Why the file still has no checksums, as a sentence; otherwise null.</returns>
+    /// <exception cref="IOException">The disk has failed.</exception>
+    public static string? Add(string path, SqliteExtensions extensions)
+    {
+        if (FileHeader.Read(path) is not { ReservedBytes: 0 })
+        {
+            return null;
+        }
+
+        // The copy must not take the space that a node needs to start, and to delete something.
+        using var scope = new DiskScope(DiskUse.Temporary);
+        var copy = FileReplacement.DraftOf(path) + "-checksums";
+        try
+        {
+            using (var connection = PlainSqlite.Open(path, extensions: extensions, acceptsUris: true))
+            {
+                // This copies the write-ahead log into the file, and syncs that.
+                PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
+                if (!CompactCopy.TryWrite(connection, copy, hasChecksums: true, mayKeepPages: true, CancellationToken.None))
+                {
+                    return CompactCopy.Uncopyable;
+                }
+            }
+
+            FileReplacement.Commit(path, copy);
+            FileReplacement.Complete(path);
+            return null;
+        }
+        catch (SqliteException e) when (SqliteErrors.CauseOf(e.SqliteExtendedErrorCode) == SqliteErrors.Cause.FileSystem)
+        {
+            // After a failed sync, the content of the file is unknown, so the node must not continue with it.
+            throw new IOException($"Checksums could not be added to {path}: {e.Message} Check the disk, then start the node again.", e);
+        }
+        catch (Exception e) when (e is DiskFullException or SqliteException)
+        {
+            return e.Message;
+        }
+        finally
+        {
+            DatabaseFile.Delete(copy);
+        }
+    }
+}
