@@ -36,8 +36,6 @@ internal enum MessageKind : byte
     TransactionReply = 29,
     ComparisonRequest = 30,
     ComparisonReply = 31,
-    DetailRequest = 32,
-    DetailReply = 33,
     ReplayVote = 34,
     ComparisonEnd = 35,
     VerificationRequest = 36,

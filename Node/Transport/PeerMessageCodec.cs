@@ -42,8 +42,6 @@ namespace DistDb.Node.Transport;
 ///                           [results with one result, scanned rows, declared type of each column] [failure]
 /// 30 ComparisonRequest      index database:optional text
 /// 31 ComparisonReply        index stage:byte reports:bytes problem:optional text
-/// 32 DetailRequest          index table:optional text buckets:bytes number
-/// 33 DetailReply            number content:bytes
 /// 34 ReplayVote             index effect:8 bytes is-question:bool database:text origin:8 bytes is-decided:bool
 /// 35 ComparisonEnd          index
 /// 36 VerificationRequest    after
@@ -182,18 +180,6 @@ internal static class PeerMessageCodec
                 writer.WriteByte((byte)m.Stage);
                 writer.WriteBytes(m.Reports.Span);
                 writer.WriteOptionalText(m.Problem);
-                break;
-            case DetailRequest m:
-                writer.WriteByte((byte)MessageKind.DetailRequest);
-                writer.WriteSigned(m.Index.Value);
-                writer.WriteOptionalText(m.Table);
-                writer.WriteBytes(m.Buckets.Span);
-                writer.WriteSigned(m.Number);
-                break;
-            case DetailReply m:
-                writer.WriteByte((byte)MessageKind.DetailReply);
-                writer.WriteSigned(m.Number);
-                writer.WriteBytes(m.Content.Span);
                 break;
             case ComparisonEnd m:
                 writer.WriteByte((byte)MessageKind.ComparisonEnd);
@@ -795,13 +781,6 @@ internal static class PeerMessageCodec
                     Reports = reader.ReadBytes(),
                     Problem = reader.ReadOptionalText(),
                 };
-            case MessageKind.DetailRequest:
-                return new DetailRequest(ReadIndex(ref reader), reader.ReadOptionalText(), reader.ReadBytes())
-                {
-                    Number = reader.ReadSigned(),
-                };
-            case MessageKind.DetailReply:
-                return new DetailReply(reader.ReadSigned(), reader.ReadBytes());
             case MessageKind.ReplayVote or MessageKind.QualifiedVote:
                 return new ReplayVote(
                     ReadIndex(ref reader),

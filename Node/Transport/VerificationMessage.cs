@@ -12,7 +12,7 @@ internal sealed record VerificationRequest(LogIndex After) : VerificationMessage
 /// <summary>The result of a verification, or of a single database, from the coordinator to all members.</summary>
 internal sealed record VerificationNotice(ReadOnlyMemory<byte> Result) : VerificationMessage;
 
-/// <summary>Asks a node for its reports about the databases of a comparison. Repeated until all nodes have replied.</summary>
+/// <summary>Asks a node for its reports about the databases of a comparison. Repeated until the node has replied.</summary>
 /// <param name="Index">The entry of the comparison.</param>
 /// <param name="Database">The database, if it is the only one; otherwise null.</param>
 internal sealed record ComparisonRequest(LogIndex Index, string? Database) : VerificationMessage;
@@ -41,24 +41,9 @@ internal sealed record ComparisonReply(LogIndex Index, ComparisonStage Stage) : 
 
     /// <summary>Why the node cannot take part, as a clause; otherwise null.</summary>
     public string? Problem { get; init; }
-}
 
-/// <summary>Asks for details about the only database of a comparison.</summary>
-/// <param name="Index">The entry of the comparison.</param>
-/// <param name="Table">The table whose rows to list; null for the digests of all tables.</param>
-/// <param name="Buckets">The numbers of the table's buckets to list.</param>
-internal sealed record DetailRequest(LogIndex Index, string? Table = null, ReadOnlyMemory<byte> Buckets = default) : VerificationMessage
-{
-    /// <summary>The sender's id for the request.</summary>
-    public long Number { get; init; }
-}
-
-/// <summary>The response to <see cref="DetailRequest"/>.</summary>
-/// <param name="Number">The id of the request.</param>
-/// <param name="Content">The details; empty if they are not available.</param>
-internal sealed record DetailReply(long Number, ReadOnlyMemory<byte> Content) : VerificationMessage
-{
-    public override bool IsBulky => true;
+    /// <summary>The digests of thousands of tables would delay heartbeats.</summary>
+    public override bool IsBulky => Reports.Length > BulkyBytes;
 }
 
 /// <summary>The coordinator needs nothing more about the comparison at an entry.</summary>

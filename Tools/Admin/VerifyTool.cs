@@ -137,11 +137,9 @@ internal static class VerifyTool
             foreach (var table in database.Tables)
             {
                 console.Line($"{database.Name}, table {table.Table}: {table.Detail}");
-                foreach (var key in table.Keys)
-                {
-                    console.Line($"  {key}");
-                }
             }
+
+            console.Line($"To see the rows that differ, run: distdb show-all --database {database.Name}");
         }
 
         foreach (var node in answer.Nodes.Where(n => n.Health != "healthy"))

@@ -76,7 +76,6 @@ public sealed class DatabasesTests
 
         var difference = answer.Should().BeOfType<VerifyAnswer.Done>().Subject.Result.Differences.Should().ContainSingle().Subject;
         (difference.Database, difference.Table).Should().Be(("a", "t"));
-        difference.Keys.Should().Equal("id = 2");
         await cluster.UntilAsync(
             () => cluster.QuarantineFiles(1).Length > 0 && cluster[1].Monitor.View.Repair is null,
             "the node is healed"

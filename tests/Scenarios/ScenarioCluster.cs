@@ -295,12 +295,9 @@ internal sealed class ScenarioCluster : SimulatedCluster
     /// <summary>Deletes a database of a stopped node.</summary>
     public void DeleteDatabase(int node, string database) => DatabaseFile.Delete(Path.Combine(DatabaseFolder(node), $"{database}.db"));
 
-    /// <summary>Modifies the database of a stopped node. Its checksums stay valid, as if faulty memory had caused the change.</summary>
-    public void Tamper(int node, string sql, string database = "main")
-    {
-        using var connection = PlainSqlite.Open(DatabaseFile.PathIn(DatabaseFolder(node), database));
-        PlainSqlite.Run(connection, sql);
-    }
+    /// <inheritdoc cref="FilePages.ChangeWithChecksums"/>
+    public void Tamper(int node, string sql, string database = "main") =>
+        FilePages.ChangeWithChecksums(DatabaseFile.PathIn(DatabaseFolder(node), database), sql);
 
     /// <summary>Waits until the cluster <see cref="SimulatedCluster.IsSettled"/>.</summary>
     public async Task SettleAsync()

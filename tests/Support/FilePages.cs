@@ -1,4 +1,5 @@
 using System.Text;
+using DistDb.Node.Database.Files;
 
 namespace DistDb.Tests.Support;
 
@@ -6,6 +7,13 @@ namespace DistDb.Tests.Support;
 internal static class FilePages
 {
     private const int PageBytes = 4096;
+
+    /// <summary>Executes SQL in a stopped node's file, and keeps its checksums valid, as if faulty memory had caused the change.</summary>
+    public static void ChangeWithChecksums(string path, string sql)
+    {
+        using var connection = PlainSqlite.Open(path);
+        PlainSqlite.Run(connection, sql);
+    }
 
     /// <summary>Overwrites the page that contains the given text.</summary>
     public static void Overwrite(string path, string text)

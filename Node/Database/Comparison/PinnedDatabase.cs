@@ -149,36 +149,6 @@ internal sealed class PinnedDatabase : IDisposable
             cancellationToken
         );
 
-    /// <summary>Lists the rows of some buckets of a table, sorted by key; empty if the table does not exist.</summary>
-    /// <param name="table">A <see cref="TableDigest.Name"/>.</param>
-    /// <param name="buckets">The numbers of the buckets.</param>
-    /// <param name="countMax">The maximum number of rows.</param>
-    /// <param name="cancellationToken">Cancels within a moment.</param>
-    /// <exception cref="OperationCanceledException">Cancelled.</exception>
-    /// <exception cref="StorageFailedException">The disk or the memory failed.</exception>
-    public RowKeyList ListKeys(string table, IReadOnlySet<int> buckets, int countMax, CancellationToken cancellationToken) =>
-        Run(
-            () =>
-            {
-                List<RowKey> keys = [];
-                var end = ListEnd.Complete;
-                try
-                {
-                    if (TableScan.All(_connection).Find(s => s.Name == table) is { } scan)
-                    {
-                        end = List(scan, buckets, countMax, keys);
-                    }
-                }
-                catch (StorageFailedException e) when (e.IsDamage)
-                {
-                    end = ListEnd.Damage;
-                }
-
-                return new RowKeyList(keys, end);
-            },
-            cancellationToken
-        );
-
     /// <summary>
     /// Copies the content page by page into a new file, so that the copy returns the rows of every query in the same order.
     /// </summary>
@@ -277,7 +247,6 @@ internal sealed class PinnedDatabase : IDisposable
 
     private TableDigest DigestOf(TableScan scan)
     {
-        Span<ulong> sums = stackalloc ulong[TableDigest.BucketCount];
         var hash = UInt128.Zero;
         long rowCount = 0;
         try
@@ -286,51 +255,17 @@ internal sealed class PinnedDatabase : IDisposable
             var hasher = new RowHasher();
             while (row.Step())
             {
-                var rowHash = hasher.Hash(row);
-                hash = unchecked(hash + rowHash);
-                ref var sum = ref sums[hasher.Bucket(row, scan.KeyColumnCount)];
-                sum = unchecked(sum + (ulong)rowHash);
+                hash = unchecked(hash + hasher.Hash(row));
                 rowCount++;
                 _readRowCount++;
             }
         }
         catch (StorageFailedException e) when (e.IsDamage)
         {
-            return new(scan.Name, rowCount, hash, null);
+            return new(scan.Name, rowCount, hash, IsDamaged: true);
         }
 
-        var buckets = new List<DigestBucket>();
-        for (var number = 0; number < sums.Length; number++)
-        {
-            if (sums[number] != 0)
-            {
-                buckets.Add(new((byte)number, sums[number]));
-            }
-        }
-
-        return new(scan.Name, rowCount, hash, buckets.ToArray());
-    }
-
-    private ListEnd List(TableScan scan, IReadOnlySet<int> buckets, int countMax, List<RowKey> keys)
-    {
-        using var row = scan.Open(_connection);
-        var hasher = new RowHasher();
-        while (row.Step())
-        {
-            if (!buckets.Contains(hasher.Bucket(row, scan.KeyColumnCount)))
-            {
-                continue;
-            }
-
-            if (keys.Count == countMax)
-            {
-                return ListEnd.Limit;
-            }
-
-            keys.Add(new(scan.LabelOf(row), hasher.Hash(row)));
-        }
-
-        return ListEnd.Complete;
+        return new(scan.Name, rowCount, hash, IsDamaged: false);
     }
 
     /// <summary>The problems found by SQLite's integrity check, or null, and whether it came to its end.</summary>

@@ -22,22 +22,8 @@ internal sealed unsafe class RowHasher
     /// <summary>Hashes the current row.</summary>
     public UInt128 Hash(WideQuery row)
     {
-        Fill(row, row.ColumnCount);
-        return XxHash128.HashToUInt128(_buffer.AsSpan(0, _length));
-    }
-
-    /// <summary>The bucket of a row with this key.</summary>
-    public int Bucket(WideQuery row, int keyColumnCount)
-    {
-        Fill(row, keyColumnCount);
-        return (int)(XxHash3.HashToUInt64(_buffer.AsSpan(0, _length)) % TableDigest.BucketCount);
-    }
-
-    /// <summary>Encodes the first columns of the current row into the buffer.</summary>
-    private void Fill(WideQuery row, int count)
-    {
         _length = 0;
-        for (var i = 0; i < count; i++)
+        for (var i = 0; i < row.ColumnCount; i++)
         {
             var (source, column) = row.Locate(i);
             var (sqlite, statement) = (source.Sqlite, source.Handle);
@@ -64,6 +50,8 @@ internal sealed unsafe class RowHasher
                     break;
             }
         }
+
+        return XxHash128.HashToUInt128(_buffer.AsSpan(0, _length));
     }
 
     private void AddNumber(long value)

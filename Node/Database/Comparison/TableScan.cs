@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using DistDb.Data.Core;
 using DistDb.Node.Database.Statements;
 
@@ -8,15 +6,7 @@ namespace DistDb.Node.Database.Comparison;
 /// <summary>How to read all rows of a table for a comparison: in the order of its own b-tree, regardless of indexes.</summary>
 /// <param name="Columns">The expressions to select: first the key, then all stored columns.</param>
 /// <param name="Source">The rest of the query, from <c>FROM</c> on.</param>
-/// <param name="KeyColumnCount">The number of key columns: the rowid, or the primary key of a WITHOUT ROWID table.</param>
-/// <param name="Labels">Names and positions of the columns that identify a row to people: the primary key if there is one.</param>
-internal sealed record TableScan(
-    string Name,
-    IReadOnlyList<string> Columns,
-    string Source,
-    int KeyColumnCount,
-    IReadOnlyList<(string Name, int Column)> Labels
-)
+internal sealed record TableScan(string Name, IReadOnlyList<string> Columns, string Source)
 {
     private const string StateTable = "_distdb_state";
 
@@ -32,9 +22,7 @@ internal sealed record TableScan(
             new(
                 PinnedDatabase.SchemaName,
                 ["type", "name", "tbl_name", "sql"],
-                $"FROM main.sqlite_master WHERE {SchemaListing.IsOfUser("tbl_name")} ORDER BY type, name",
-                2,
-                [("type", 0), ("name", 1)]
+                $"FROM main.sqlite_master WHERE {SchemaListing.IsOfUser("tbl_name")} ORDER BY type, name"
             ),
         ];
         List<(string Name, bool HasRowid)> tables = [];
@@ -65,23 +53,10 @@ internal sealed record TableScan(
                     : scan
             )
             .Append(State() with { Columns = ["id", "user_version", "application_id"] })
-            .Append(new("_distdb_requests", ["key", "fingerprint", "time_ms", "results"], "FROM _distdb_requests", 1, [("key", 0)]));
+            .Append(new("_distdb_requests", ["key", "fingerprint", "time_ms", "results"], "FROM _distdb_requests"));
 
     /// <summary>Starts reading the rows.</summary>
     public WideQuery Open(Connection connection) => new(connection, Columns, Source);
-
-    /// <summary>The current row's key as an SQL condition.</summary>
-    public string LabelOf(WideQuery row)
-    {
-        var label = new StringBuilder();
-        foreach (var (name, position) in Labels)
-        {
-            var (statement, column) = row.Locate(position);
-            label.Append(label.Length == 0 ? "" : ", ").Append(name).Append(" = ").Append(Literal(statement.Value(column)));
-        }
-
-        return label.ToString();
-    }
 
     /// <summary>
     /// The scan of the internal state. It includes the values that users can store in the file header. It excludes what is not content: the
@@ -91,9 +66,7 @@ internal sealed record TableScan(
         new(
             StateTable,
             ["id", "applied_index", "time_ms", "user_version", "application_id"],
-            $"FROM {StateTable}, temp.pragma_user_version, temp.pragma_application_id",
-            1,
-            [("id", 0)]
+            $"FROM {StateTable}, temp.pragma_user_version, temp.pragma_application_id"
         );
 
     private static TableScan Of(Connection connection, string table, bool hasRowid)
@@ -122,28 +95,6 @@ internal sealed record TableScan(
                 ? stored
                 : [rowid]
             : [.. primaryKey.Values];
-        (string, int)[] labels =
-            primaryKey.Count > 0 ? [.. primaryKey.Values.Select(name => (name, key.Length + Array.IndexOf(stored, name)))]
-            : hasRowid && rowid is not null ? [(rowid, 0)]
-            : [.. stored.Select((name, i) => (name, i))];
-        return new(
-            table,
-            [.. key.Concat(stored).Select(SqlName.Quote)],
-            $"FROM main.{SqlName.Quote(table)} NOT INDEXED",
-            key.Length,
-            labels
-        );
-    }
-
-    private static string Literal(SqlValue value)
-    {
-        const int LengthMax = 80;
-        var text = value.Kind switch
-        {
-            SqlValueKind.Text => $"'{value.Text.Replace("'", "''", StringComparison.Ordinal)}'",
-            SqlValueKind.Real => value.Real.ToString("R", CultureInfo.InvariantCulture),
-            _ => value.ToString(),
-        };
-        return text.Length <= LengthMax ? text : $"{text[..LengthMax]}...";
+        return new(table, [.. key.Concat(stored).Select(SqlName.Quote)], $"FROM main.{SqlName.Quote(table)} NOT INDEXED");
     }
 }

@@ -21,14 +21,8 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
     private const int StalledMaxMs = 15_000;
 
     private readonly ConcurrentDictionary<LogIndex, Channel<(NodeId From, ComparisonReply Reply)>> _replies = [];
-    private readonly ConcurrentDictionary<long, TaskCompletionSource<ReadOnlyMemory<byte>>> _details = [];
-
-    // Random, so that a reply to an earlier process does not match.
-    private long _lastNumber = runtime.NextRandom(long.MaxValue / 2);
 
     public void Receive(NodeId from, ComparisonReply reply) => _replies.GetValueOrDefault(reply.Index)?.Writer.TryWrite((from, reply));
-
-    public void Receive(DetailReply reply) => _details.GetValueOrDefault(reply.Number)?.TrySetResult(reply.Content);
 
     /// <summary>Waits until each node has sent its reports, or is not expected to.</summary>
     /// <param name="isEnough">Gets the replies so far, and returns whether the other nodes are no longer needed.</param>
@@ -51,8 +45,7 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
         {
             for (; nodes.Any(IsAwaited); GiveUpStalled())
             {
-                // Also the nodes that are done, so that they keep their state for details.
-                foreach (var node in nodes)
+                foreach (var node in nodes.Where(IsAwaited))
                 {
                     send(node, request);
                 }
@@ -105,26 +98,6 @@ internal sealed class ComparisonClient(Func<NodeId, bool> isConnected, Action<No
                 }
             }
         }
-    }
-
-    /// <summary>Asks a node for details. The request is not repeated, because the reply may be large and is not essential.</summary>
-    /// <param name="node">The node.</param>
-    /// <param name="request">The request, whose number is assigned here.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    /// <returns>The content of the reply; empty if there is none, or the token was cancelled.</returns>
-    public async Task<ReadOnlyMemory<byte>> AskAsync(NodeId node, DetailRequest request, CancellationToken cancellationToken)
-    {
-        var number = Interlocked.Increment(ref _lastNumber);
-        var reply = _details[number] = runtime.NewCompletion<ReadOnlyMemory<byte>>();
-        using var ending = cancellationToken.Register(() => reply.TrySetResult(default));
-        if (!reply.Task.IsCompleted)
-        {
-            send(node, request with { Number = number });
-        }
-
-        var content = await reply.Task;
-        _details.TryRemove(number, out _);
-        return content;
     }
 
     /// <summary>Lets nodes release the state that they kept for a comparison.</summary>

@@ -12,6 +12,12 @@ internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool 
     /// <summary>The <see cref="CopyRecords.OriginOf"/> the file.</summary>
     public ulong Origin { get; init; }
 
+    /// <summary>
+    /// The digests of its tables, as <see cref="Database.Comparison.ContentCodec"/> encodes them. They only tell operators where replicas
+    /// differ. Empty unless the database was compared alone.
+    /// </summary>
+    public ReadOnlyMemory<byte> Tables { get; init; }
+
     /// <summary>The report of a node that could not check the database.</summary>
     public static DatabaseReport Unchecked(string problem) => new(0, Problem: problem);
 }
@@ -41,7 +47,10 @@ internal sealed class ComparisonTally
         NodeId[] undamaged = [.. _checked.Where(n => reports[n].Damage is null)];
         var candidates = undamaged.Length > 0 ? undamaged : _checked.Where(n => reports[n].HasAllRows);
         Kept = kept is { } node && undamaged.Contains(node) ? node : null;
-        Healthy = [.. candidates.GroupBy(n => reports[n] with { Origin = 0 }).FirstOrDefault(Decides)?.AsEnumerable() ?? []];
+        Healthy =
+        [
+            .. candidates.GroupBy(n => reports[n] with { Origin = 0, Tables = default }).FirstOrDefault(Decides)?.AsEnumerable() ?? [],
+        ];
     }
 
     /// <summary>The nodes with the same content as a majority of the voters; empty if there is no majority.</summary>

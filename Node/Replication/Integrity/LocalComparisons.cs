@@ -34,14 +34,11 @@ internal sealed class LocalComparisons(
     /// <summary>Enough for every node to coordinate one. Each prevents SQLite from resetting write-ahead logs.</summary>
     private const int OpenMax = 8;
 
-    /// <summary>The coordinator asks twice a second, unless it waits for details.</summary>
+    /// <summary>The coordinator asks twice a second, until it has the reports.</summary>
     private const long IdleMaxMs = 15_000;
 
-    /// <summary>Maximum number of rows that are listed to find differing keys: a few megabytes.</summary>
-    private const int ListedRowsMax = 100_000;
-
-    /// <summary>Maximum size of details, which must fit into one message. Enough for ten thousand tables.</summary>
-    private const int DetailBytesMax = 32 << 20;
+    /// <summary>Maximum size of the digests of a database's tables, which must fit into one message. Enough for 100,000 tables.</summary>
+    private const int TablesBytesMax = 8 << 20;
 
     private readonly Lock _lock = new();
     private readonly SortedDictionary<LogIndex, Comparison> _open = [];
@@ -158,26 +155,6 @@ internal sealed class LocalComparisons(
         }
 
         send(from, reply);
-    }
-
-    /// <summary>Sends details about a comparison of a single database, or nothing but the number if there are none.</summary>
-    public void Answer(NodeId from, DetailRequest request)
-    {
-        lock (_lock)
-        {
-            if (_open.GetValueOrDefault(request.Index) is { Digest: { } digest } comparison)
-            {
-                comparison.Work = Start(() =>
-                {
-                    var details = Describe(comparison, digest, request);
-                    comparison.UsedAtMs = runtime.Time.GetTickMs();
-                    send(from, new DetailReply(request.Number, details.Length <= DetailBytesMax ? details : []));
-                });
-                return;
-            }
-        }
-
-        send(from, new DetailReply(request.Number, default));
     }
 
     /// <summary>Ends a comparison, if it is still open.</summary>
@@ -332,13 +309,8 @@ internal sealed class LocalComparisons(
                 );
             }
 
-            if (comparison.Operation.Databases.Count == 1)
-            {
-                // The file stays open until the slowest node has reported, but only to name the keys that differ.
-                (comparison.Digest, comparison.Content.IsIdle) = (digest, true);
-            }
-
-            return new(digest.Hash, digest.Damage, digest.HasAllRows);
+            var tables = comparison.Operation.Databases.Count == 1 ? ContentCodec.Encode(digest.Tables) : [];
+            return new(digest.Hash, digest.Damage, digest.HasAllRows) { Tables = tables.Length <= TablesBytesMax ? tables : default };
         }
         catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
         {
@@ -350,30 +322,7 @@ internal sealed class LocalComparisons(
         }
         finally
         {
-            if (comparison.Digest is null)
-            {
-                comparison.Content.Release(name);
-            }
-        }
-    }
-
-    private byte[] Describe(Comparison comparison, DatabaseDigest digest, DetailRequest request)
-    {
-        if (request.Table is not { } table)
-        {
-            return ContentCodec.Encode(digest.Tables);
-        }
-
-        try
-        {
-            var database = comparison.Content.Open(comparison.Operation.Databases[0]);
-            var buckets = request.Buckets.ToArray().Select(number => (int)number).ToHashSet();
-            return ContentCodec.Encode(RunWithLowPriority(() => database.ListKeys(table, buckets, ListedRowsMax, CancellationToken.None)));
-        }
-        catch (StorageFailedException)
-        {
-            // The result does not depend on the keys.
-            return [];
+            comparison.Content.Release(name);
         }
     }
 
@@ -392,7 +341,7 @@ internal sealed class LocalComparisons(
 
         public long UsedAtMs { get; set; }
 
-        /// <summary>The last work that a coordinator asked for, or null.</summary>
+        /// <summary>Reads the databases; null until a coordinator has asked for that.</summary>
         public Task? Work { get; set; }
 
         /// <summary>The databases that were read, or are being read.</summary>
@@ -400,9 +349,6 @@ internal sealed class LocalComparisons(
 
         /// <summary>The final reply, once there is one.</summary>
         public ComparisonReply? Reply { get; set; }
-
-        /// <summary>The digest of the only database, which then stays open for details; otherwise null.</summary>
-        public DatabaseDigest? Digest { get; set; }
 
         public void Dispose()
         {

@@ -177,18 +177,12 @@ internal sealed class ReplicaVerifier(
             case ComparisonRequest request:
                 local.Answer(from, request);
                 break;
-            case DetailRequest request:
-                local.Answer(from, request);
-                break;
             case ComparisonEnd end:
                 // Closing files must not delay the connection's thread.
                 _ = runtime.Run(() => local.End(end.Index)).LogFailureAsync(logger, "Ending a comparison");
                 break;
             case ComparisonReply reply:
                 runner.Client.Receive(from, reply);
-                break;
-            case DetailReply reply:
-                runner.Client.Receive(reply);
                 break;
             case VerificationRequest request:
                 OnRequest(from, request);

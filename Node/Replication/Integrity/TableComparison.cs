@@ -7,14 +7,14 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>Finds the tables in which the replicas of a database differ.</summary>
 /// <param name="database">Its name.</param>
 /// <param name="reference">The node that the others are compared with.</param>
-/// <param name="tables">The digests of the reference and of the differing nodes.</param>
+/// <param name="tables">The digests of the reference and of the other nodes.</param>
 internal sealed class TableComparison(string database, NodeId reference, IReadOnlyDictionary<NodeId, IReadOnlyList<TableDigest>> tables)
 {
     private readonly SortedDictionary<NodeId, Dictionary<string, TableDigest>> _tables = new(
         tables.ToDictionary(node => node.Key, node => node.Value.DistinctBy(t => t.Name).ToDictionary(t => t.Name))
     );
 
-    /// <summary>The first tables that differ, without keys.</summary>
+    /// <summary>The first tables that differ.</summary>
     public IEnumerable<TableDifference> FindDifferences() =>
         _tables
             .Values.SelectMany(node => node.Keys)
@@ -27,15 +27,8 @@ internal sealed class TableComparison(string database, NodeId reference, IReadOn
                 database,
                 found.Table,
                 found.Nodes,
-                [],
                 string.Join("; ", found.Nodes.Select(node => Describe(node, Find(node, found.Table), Find(reference, found.Table))))
             ));
-
-    /// <summary>The buckets of a table in which a node differs from the reference; empty if one of them has no such table.</summary>
-    public byte[] FindDifferingBuckets(NodeId node, string table) =>
-        (Find(reference, table), Find(node, table)) is ({ } expected, { } actual)
-            ? [.. expected.FindDifferingBuckets(actual).Select(number => (byte)number)]
-            : [];
 
     private TableDigest? Find(NodeId node, string table) => _tables[node].GetValueOrDefault(table);
 

@@ -75,9 +75,7 @@ internal sealed partial class VerdictHandler(
                 _ => $"node {n.Node} is healthy",
             }
         );
-        var tables = result.Differences.Select(d =>
-            d.Keys.Count == 0 ? $"table {d.Table}: {d.Detail}" : $"table {d.Table}: {d.Detail}, {string.Join("; ", d.Keys)}"
-        );
+        var tables = result.Differences.Select(d => $"table {d.Table}: {d.Detail}");
         return string.Join("; ", nodes.Concat(tables));
     }
 

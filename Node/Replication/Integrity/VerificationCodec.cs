@@ -7,11 +7,11 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Encodes reports and results for other nodes. Texts in brackets are optional.
 /// <code>
-/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], origin: 8 bytes)
+/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], origin: 8 bytes, tables: bytes)
 /// result      index, duration in ms, repairs: bool, outcome: byte, count, count x verdict, count, count x difference,
 ///             scope: byte, [database], first index, listed at, database count, checks indexes: bool, is decided by an operator: bool
 /// verdict     node, health: byte, [damage], [problem]
-/// difference  database: text, table: text, count, count x node, keys: count, count x text, detail: text
+/// difference  database: text, table: text, count, count x node, detail: text
 /// </code>
 /// </summary>
 internal static class VerificationCodec
@@ -28,6 +28,7 @@ internal static class VerificationCodec
             writer.WriteBool(report.HasAllRows);
             writer.WriteOptionalText(report.Problem);
             writer.WriteFixed64(report.Origin);
+            writer.WriteBytes(report.Tables.Span);
         });
         return writer.ToArray();
     }
@@ -37,7 +38,11 @@ internal static class VerificationCodec
     {
         var reader = new WireReader(bytes);
         return ReadList<DatabaseReport>(ref reader, (ref r) =>
-            new(ContentCodec.ReadHash(ref r), r.ReadOptionalText(), r.ReadBool(), r.ReadOptionalText()) { Origin = r.ReadFixed64() }
+            new(ContentCodec.ReadHash(ref r), r.ReadOptionalText(), r.ReadBool(), r.ReadOptionalText())
+            {
+                Origin = r.ReadFixed64(),
+                Tables = r.ReadBytes(),
+            }
         );
     }
 
@@ -60,7 +65,6 @@ internal static class VerificationCodec
             writer.WriteText(difference.Database);
             writer.WriteText(difference.Table);
             WriteList(writer, difference.Nodes, node => writer.WriteSigned(node.Value));
-            writer.WriteTexts(difference.Keys);
             writer.WriteText(difference.Detail);
         });
         writer.WriteByte((byte)result.Scope);
@@ -88,9 +92,7 @@ internal static class VerificationCodec
             ReadList<NodeVerdict>(ref reader, (ref r) =>
                 new(ReadNode(ref r), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
             ),
-            ReadList<TableDifference>(ref reader, (ref r) =>
-                new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadTexts(), r.ReadText())
-            )
+            ReadList<TableDifference>(ref reader, (ref r) => new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadText()))
         )
         {
             Scope = (VerificationScope)reader.ReadByte(),

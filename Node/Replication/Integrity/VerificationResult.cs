@@ -22,9 +22,6 @@ internal sealed record VerificationResult(
     /// <summary>Maximum number of differing tables in a result.</summary>
     public const int DifferencesMax = 20;
 
-    /// <summary>Maximum number of differing keys of a table.</summary>
-    public const int KeysMax = 10;
-
     /// <summary>Which databases it covers.</summary>
     public VerificationScope Scope { get; init; } = VerificationScope.One;
 
@@ -124,15 +121,8 @@ internal enum ComparisonVerdict
 /// <summary>A table that differs between nodes.</summary>
 /// <param name="Table">The table; <c>sqlite_schema</c> for the schema.</param>
 /// <param name="Nodes">Nodes that differ from the majority, or from the first node if there is no majority.</param>
-/// <param name="Keys">The first differing rows, such as <c>id = 7</c>; empty if they were not determined.</param>
 /// <param name="Detail">How the table differs.</param>
-internal sealed record TableDifference(
-    string Database,
-    string Table,
-    IReadOnlyList<NodeId> Nodes,
-    IReadOnlyList<string> Keys,
-    string Detail
-);
+internal sealed record TableDifference(string Database, string Table, IReadOnlyList<NodeId> Nodes, string Detail);
 
 /// <summary>The outcome of a request to verify.</summary>
 internal abstract record VerifyAnswer

@@ -14,7 +14,7 @@ internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTota
 
 /// <summary>
 /// Coordinates one verification, as a series of comparisons. Each is a log entry that names a few databases, for which all nodes report one
-/// hash each. A database with findings is compared again alone, and only then are details exchanged and the nodes told.
+/// hash each. A database with findings is compared again alone. Only then do the nodes report its tables, and learn the result.
 /// </summary>
 /// <param name="plan">What to compare.</param>
 /// <param name="members">Returns the members. Those at its start are compared, but the current voters decide.</param>
@@ -38,9 +38,6 @@ internal sealed class VerificationRun(
     private const int PauseFactor = 4;
 
     private static readonly TimeSpan _pauseStep = TimeSpan.FromMilliseconds(100);
-
-    /// <summary>Details may take this long, plus twice the time of their comparison. A repair waits for them.</summary>
-    private static readonly TimeSpan _detailsTime = TimeSpan.FromSeconds(5);
 
     /// <summary>Enough for a new leader, or for this node to repair a database.</summary>
     private const int AttemptsMax = 3;
@@ -186,8 +183,7 @@ internal sealed class VerificationRun(
             var result = ResultOf(index, tally) with { Database = name, ChecksIndexes = operation.ChecksIndexes };
             if (operation.Databases.Count == 1)
             {
-                using var limit = time.DeadlineAfter(_detailsTime + (2 * time.GetElapsedTime(started))).CancelAfter(cancellationToken);
-                result = result with { Differences = await FindDifferencesAsync(index, name, tally, limit.Token) };
+                result = result with { Differences = FindDifferences(name, tally, node => reports[node][position].Tables) };
                 publish(result with { Duration = time.GetElapsedTime(started) });
             }
             else if (tally.HasFindings)
@@ -231,12 +227,11 @@ internal sealed class VerificationRun(
         return new ComparisonTally(members(), reports).Healthy.Count > 0;
     }
 
-    /// <summary>Finds the tables and rows that differ, as far as the nodes tell before the token is cancelled.</summary>
-    private async Task<List<TableDifference>> FindDifferencesAsync(
-        LogIndex index,
+    /// <summary>Finds the tables that differ, as far as the nodes have reported their digests.</summary>
+    private static List<TableDifference> FindDifferences(
         string database,
         ComparisonTally tally,
-        CancellationToken cancellationToken
+        Func<NodeId, ReadOnlyMemory<byte>> tablesOf
     )
     {
         if (tally is not { Differing.Count: > 0, Reference: { } reference })
@@ -244,46 +239,13 @@ internal sealed class VerificationRun(
             return [];
         }
 
-        Dictionary<NodeId, IReadOnlyList<TableDigest>> tables = [];
-        foreach (var node in tally.Differing.Prepend(reference))
-        {
-            if (await client.AskAsync(node, new(index), cancellationToken) is { IsEmpty: false } bytes)
-            {
-                tables[node] = ContentCodec.DecodeTables(bytes.Span);
-            }
-        }
-
-        if (!tables.ContainsKey(reference) || tables.Count == 1)
-        {
-            return [new(database, PinnedDatabase.SchemaName, tally.Differing, [], "the tables that differ could not be determined")];
-        }
-
-        var comparison = new TableComparison(database, reference, tables);
-        List<TableDifference> differences = [];
-        foreach (var difference in comparison.FindDifferences())
-        {
-            List<string> keys = [];
-            foreach (var node in difference.Nodes)
-            {
-                if (comparison.FindDifferingBuckets(node, difference.Table) is { Length: > 0 } buckets)
-                {
-                    var request = new DetailRequest(index, difference.Table, buckets);
-                    var lists = await Task.WhenAll(
-                        client.AskAsync(reference, request, cancellationToken),
-                        client.AskAsync(node, request, cancellationToken)
-                    );
-                    if (lists is [{ IsEmpty: false } expected, { IsEmpty: false } actual])
-                    {
-                        var (one, other) = (ContentCodec.DecodeKeys(expected.Span), ContentCodec.DecodeKeys(actual.Span));
-                        keys.AddRange(KeyComparison.FirstDiffering(one, other, VerificationResult.KeysMax));
-                    }
-                }
-            }
-
-            differences.Add(difference with { Keys = [.. keys.Distinct().Take(VerificationResult.KeysMax)] });
-        }
-
-        return differences;
+        var tables = tally
+            .Differing.Prepend(reference)
+            .Where(node => !tablesOf(node).IsEmpty)
+            .ToDictionary(node => node, node => ContentCodec.DecodeTables(tablesOf(node).Span));
+        return tables.ContainsKey(reference) && tables.Count > 1
+            ? [.. new TableComparison(database, reference, tables).FindDifferences()]
+            : [new(database, PinnedDatabase.SchemaName, tally.Differing, "the tables that differ could not be determined")];
     }
 
     private VerificationResult ResultOf(LogIndex index, ComparisonTally tally) =>

@@ -1,4 +1,3 @@
-using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 
@@ -72,24 +71,6 @@ public sealed class ComparisonTallyTests
         var judge = Judge("aabbb", members);
         judge.Healthy.Should().Equal([new NodeId(0), new NodeId(1)]);
         judge.Verdicts[3].Health.Should().Be(ComparisonVerdict.Differs);
-    }
-
-    [Fact]
-    public void Keys_are_compared_up_to_the_end_of_the_shorter_list()
-    {
-        var whole = List(ListEnd.Complete, "a1", "b1", "c1", "d1");
-        Compare(whole, List(ListEnd.Complete, "a1", "b2", "d1", "e1")).Should().Equal("b", "c", "e");
-        Compare(whole, List(ListEnd.Limit, "a1", "b2")).Should().Equal("b");
-        Compare(List(ListEnd.Limit, "a1", "b1"), List(ListEnd.Limit, "b1", "c1")).Should().Equal("a");
-
-        // If the other list is incomplete because of damage, return the first row that it lacks.
-        Compare(whole, List(ListEnd.Damage, "a1", "b1")).Should().Equal("c");
-        Compare(whole, List(ListEnd.Damage)).Should().Equal("a");
-        Compare(whole, whole).Should().BeEmpty();
-
-        static List<string> Compare(RowKeyList one, RowKeyList other) => KeyComparison.FirstDiffering(one, other, 10);
-
-        static RowKeyList List(ListEnd end, params string[] rows) => new([.. rows.Select(r => new RowKey(r[..1], r[1]))], end);
     }
 
     private static IEnumerable<NodeId> Ids(string contents) => Enumerable.Range(0, contents.Length).Select(i => new NodeId(i));

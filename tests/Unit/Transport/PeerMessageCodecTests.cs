@@ -211,14 +211,6 @@ public sealed class PeerMessageCodecTests
                 (a with { Reports = default }).Should().Be(e with { Reports = default });
                 a.Reports.ToArray().Should().Equal(e.Reports.ToArray());
                 break;
-            case (DetailRequest a, DetailRequest e):
-                (a with { Buckets = default }).Should().Be(e with { Buckets = default });
-                a.Buckets.ToArray().Should().Equal(e.Buckets.ToArray());
-                break;
-            case (DetailReply a, DetailReply e):
-                a.Number.Should().Be(e.Number);
-                a.Content.ToArray().Should().Equal(e.Content.ToArray());
-                break;
             case (VerificationNotice a, VerificationNotice e):
                 a.Result.ToArray().Should().Equal(e.Result.ToArray());
                 break;
@@ -325,19 +317,15 @@ public sealed class PeerMessageCodecTests
                 Offset = random.Long(),
                 Sha256 = random.Bytes(32),
             },
-            18 => random.Next(3) switch
+            18 when Bool() => new ComparisonRequest(Index(), Bool() ? random.Text() : null),
+            18 => new ComparisonReply(Index(), (ComparisonStage)random.Next(4))
             {
-                0 => new ComparisonRequest(Index(), Bool() ? random.Text() : null),
-                1 => new ComparisonReply(Index(), (ComparisonStage)random.Next(4))
-                {
-                    Reports = random.Bytes(random.Next(40)),
-                    Problem = random.Text(),
-                },
-                _ => new ComparisonEnd(Index()),
+                Reports = random.Bytes(random.Next(40)),
+                Problem = random.Text(),
             },
-            19 => new DetailRequest(Index(), random.Text(), random.Bytes(random.Next(40))) { Number = random.Long() },
-            20 => new DetailReply(random.Long(), random.Bytes(random.Next(40))),
-            21 => Bool() ? new VerificationRequest(Index()) : new VerificationNotice(random.Bytes(random.Next(40))),
+            19 => new VerificationRequest(Index()),
+            20 => new VerificationNotice(random.Bytes(random.Next(40))),
+            21 => new ComparisonEnd(Index()),
             22 => new ReplayVote(Index(), (ulong)random.Long(), Bool(), random.Text(), (ulong)random.Long()) { IsDecided = Bool() },
             23 => new TransactionRequest(
                 term,

@@ -55,54 +55,29 @@ public sealed class PinnedDatabaseTests : IDisposable
     }
 
     [Theory]
-    [InlineData("UPDATE t SET a = 1.0 WHERE id = 1", "t", "id = 1")] // another storage class of the same number
-    [InlineData("UPDATE t SET a = '1' WHERE id = 1", "t", "id = 1")]
-    [InlineData("UPDATE t SET b = 'y' WHERE id = 1", "t", "id = 1")]
-    [InlineData("UPDATE t SET id = 9 WHERE id = 1", "t", "id = 1", "id = 9")]
-    [InlineData("DELETE FROM n WHERE v = 2", "n", "name = 'it''s'")]
-    [InlineData("INSERT INTO p VALUES (3, x'ab')", "p", "x = 3, y = x'AB'")]
-    [InlineData("UPDATE r SET oid = 4", "r", "rowid = 1, _rowid_ = 2, oid = 3", "rowid = 1, _rowid_ = 2, oid = 4")]
-    [InlineData("UPDATE g SET a = 8", "g", "rowid = 1")]
-    [InlineData("INSERT INTO f VALUES ('more')", "f_content", "id = 2")]
-    [InlineData("DELETE FROM sqlite_stat1 WHERE tbl = 'p'", "sqlite_stat1", null)]
-    [InlineData("CREATE INDEX i ON t(a)", "sqlite_schema", "type = 'index', name = 'i'")]
-    [InlineData("DROP TABLE g", "sqlite_schema", "type = 'table', name = 'g'")]
-    [InlineData("UPDATE _distdb_state SET time_ms = 2", "_distdb_state", "id = 1")]
-    [InlineData("INSERT INTO _distdb_requests VALUES ('k', x'00', 1, 1, x'00')", "_distdb_requests", "key = 'k'")]
-    public async Task Digests_identify_the_table_and_row_of_a_change(string change, string table, string? label, string? otherLabel = null)
+    [InlineData("UPDATE t SET a = 1.0 WHERE id = 1", "t")] // another storage class of the same number
+    [InlineData("UPDATE t SET a = '1' WHERE id = 1", "t")]
+    [InlineData("UPDATE t SET b = 'y' WHERE id = 1", "t")]
+    [InlineData("UPDATE t SET id = 9 WHERE id = 1", "t")]
+    [InlineData("DELETE FROM n WHERE v = 2", "n")]
+    [InlineData("INSERT INTO p VALUES (3, x'ab')", "p")]
+    [InlineData("UPDATE r SET oid = 4", "r")]
+    [InlineData("UPDATE g SET a = 8", "g")]
+    [InlineData("INSERT INTO f VALUES ('more')", "f_content")]
+    [InlineData("DELETE FROM sqlite_stat1 WHERE tbl = 'p'", "sqlite_stat1")]
+    [InlineData("CREATE INDEX i ON t(a)", "sqlite_schema")]
+    [InlineData("DROP TABLE g", "sqlite_schema")]
+    [InlineData("UPDATE _distdb_state SET time_ms = 2", "_distdb_state")]
+    [InlineData("INSERT INTO _distdb_requests VALUES ('k', x'00', 1, 1, x'00')", "_distdb_requests")]
+    public void Digests_identify_the_table_of_a_change(string change, string table)
     {
-        var (before, rowsBefore) = (Digest(), Keys(table));
-        _database.Writer.Dispose();
-        await SqliteProgram.RunAsync(_database.Path, change);
-        var (after, rowsAfter) = (Digest(), Keys(table));
-        var differing = before.Tables.Except(after.Tables).Concat(after.Tables.Except(before.Tables)).Select(t => t.Name).Distinct();
-        differing.Should().Contain(table);
-        var labels = rowsBefore.Except(rowsAfter).Concat(rowsAfter.Except(rowsBefore)).Select(r => r.Label).Distinct();
-        if (label is not null)
-        {
-            labels.Should().BeEquivalentTo(otherLabel is null ? [label] : new[] { label, otherLabel });
-        }
-    }
-
-    [Fact]
-    public void Only_buckets_of_changed_rows_differ()
-    {
-        _database.Do(
-            "WITH RECURSIVE c(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM c WHERE n < 5000) INSERT INTO t SELECT n, n, 'row ' || n FROM c"
-        );
         var before = Digest();
-        _database.Do("UPDATE t SET a = 0 WHERE id = 4321");
-        using var pinned = Pin();
-        var after = pinned.Digest();
-        var (a, b) = (Table(before), Table(after));
-        int[] buckets = [.. a.FindDifferingBuckets(b)];
-        buckets.Should().ContainSingle();
-        var keys = pinned.ListKeys("t", buckets.ToHashSet(), 1000, default);
-        keys.End.Should().Be(ListEnd.Complete);
-        keys.Keys.Select(k => k.Label).Should().Contain("id = 4321").And.HaveCountLessThan(100);
-        pinned.ListKeys("t", buckets.ToHashSet(), 2, default).Should().BeEquivalentTo(new { End = ListEnd.Limit });
+        _database.Writer.Dispose();
+        FilePages.ChangeWithChecksums(_database.Path, change);
 
-        static TableDigest Table(DatabaseDigest digest) => digest.Tables.Single(t => t.Name == "t");
+        var after = Digest();
+        after.Damage.Should().BeNull();
+        before.Tables.Except(after.Tables).Concat(after.Tables.Except(before.Tables)).Select(t => t.Name).Should().Contain(table);
     }
 
     [Fact]
@@ -134,8 +109,6 @@ public sealed class PinnedDatabaseTests : IDisposable
         var digest = pinned.Digest();
         digest.Hash.Should().Be(Digest().Hash);
         ContentCodec.DecodeTables(ContentCodec.Encode(digest.Tables)).Should().Equal(digest.Tables);
-        var keys = pinned.ListKeys("n", Enumerable.Range(0, TableDigest.BucketCount).ToHashSet(), 1000, default);
-        ContentCodec.DecodeKeys(ContentCodec.Encode(keys)).Should().BeEquivalentTo(keys);
     }
 
     [Fact]
@@ -148,7 +121,7 @@ public sealed class PinnedDatabaseTests : IDisposable
     }
 
     [Fact]
-    public void Overwritten_page_is_reported_and_the_rows_before_it_are_listed()
+    public void Overwritten_page_is_reported_with_its_table()
     {
         _database.Do(
             "WITH RECURSIVE c(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM c WHERE n < 5000) INSERT INTO t SELECT n, n, 'row ' || n FROM c"
@@ -161,9 +134,6 @@ public sealed class PinnedDatabaseTests : IDisposable
         var digest = pinned.Digest();
         digest.Damage.Should().NotBeNull();
         digest.Tables.Where(t => t.IsDamaged).Select(t => t.Name).Should().Equal("t");
-        var keys = pinned.ListKeys("t", Enumerable.Range(0, TableDigest.BucketCount).ToHashSet(), 10_000, default);
-        keys.End.Should().Be(ListEnd.Damage);
-        keys.Keys.Should().HaveCountGreaterThan(1000).And.HaveCountLessThan(4321);
         ContentCodec.DecodeTables(ContentCodec.Encode(digest.Tables)).Should().Equal(digest.Tables);
     }
 
@@ -217,11 +187,5 @@ public sealed class PinnedDatabaseTests : IDisposable
     {
         using var pinned = Pin();
         return pinned.Digest();
-    }
-
-    private IReadOnlyList<RowKey> Keys(string table)
-    {
-        using var pinned = Pin();
-        return pinned.ListKeys(table, Enumerable.Range(0, TableDigest.BucketCount).ToHashSet(), 1000, default).Keys;
     }
 }

@@ -185,12 +185,12 @@ public sealed class RecoveryTests
         (await cluster.Master.ExecAsync("CREATE TABLE t AS SELECT 'right' AS v")).Status.Should().Be(200);
         await cluster.ConvergeAsync();
         (await cluster[0].StopAsync()).Should().Be(0);
-        await SqliteProgram.RunAsync(cluster[0].DatabasePath, "UPDATE t SET v = 'wrong'");
+        FilePages.ChangeWithChecksums(cluster[0].DatabasePath, "UPDATE t SET v = 'wrong'");
         await cluster.RestartAsync(cluster[0]);
 
         var (code, output, error) = await RunAsync(cluster, "verify", "--repair");
         code.Should().Be(1);
-        output.Should().Contain("main, table t").And.Contain("rowid = 1").And.Contain("--keep");
+        output.Should().Contain("main, table t").And.Contain("show-all --database main").And.Contain("--keep");
         (await RunAsync(cluster, "verify", "--keep", "1")).Error.Should().Contain("need each other");
         (await RunAsync(cluster, "verify", "--keep", "7", "--database", "main")).Error.Should().Contain("no node 7");
         (code, output, error) = await RunAsync(cluster, "verify", "--keep", "1", "--database", "main");

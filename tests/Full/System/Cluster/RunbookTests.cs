@@ -169,8 +169,8 @@ public sealed partial class RunbookTests : IAsyncDisposable
                 break;
             case "Nodes disagree":
                 await StopAsync(0, 1, 2);
-                await SqliteProgram.RunAsync(_cluster[0].DatabasePath, "UPDATE orders SET article = 'coffee'");
-                await SqliteProgram.RunAsync(_cluster[2].DatabasePath, "UPDATE orders SET article = 'cocoa'");
+                FilePages.ChangeWithChecksums(_cluster[0].DatabasePath, "UPDATE orders SET article = 'coffee'");
+                FilePages.ChangeWithChecksums(_cluster[2].DatabasePath, "UPDATE orders SET article = 'cocoa'");
                 _cluster.StartAll();
                 break;
             case "The log is damaged":

@@ -42,9 +42,9 @@ public sealed class VerificationTests(ITestOutputHelper output)
             .Be(200);
         await WriteUntilCutAsync(cluster, victim);
 
-        await FindAndHealAsync(cluster, victim, Harm.ChangedRow, "table t:", "id = 77");
-        await FindAndHealAsync(cluster, victim, Harm.DroppedTable, "table t: node 2 does not have it", "type = 'table', name = 't'");
-        await FindAndHealAsync(cluster, victim, Harm.OverwrittenPage, "node 2 is damaged", "id = ");
+        await FindAndHealAsync(cluster, victim, Harm.ChangedRow, "table t:", "different values on node 2");
+        await FindAndHealAsync(cluster, victim, Harm.DroppedTable, "wrong checksum", "Repair: requesting a copy");
+        await FindAndHealAsync(cluster, victim, Harm.OverwrittenPage, "wrong checksum", "Repair: requesting a copy");
         await FindAndHealAsync(cluster, victim, Harm.TruncatedFile, "damaged", "Repair: requesting a copy");
 
         // The node's checkpoint reveals this. If it was killed before it had one, the next entry does.
@@ -95,7 +95,6 @@ public sealed class VerificationTests(ITestOutputHelper output)
         found.GetProperty("nodes")[1].GetProperty("health").GetString().Should().Be("damaged");
         var table = found.GetProperty("databases")[0].GetProperty("tables")[0];
         table.GetProperty("table").GetString().Should().Be("t");
-        table.GetProperty("keys")[0].GetString().Should().StartWith("id = 2");
         await cluster.WaitUntilAsync("the node is healed", async () => victim.QuarantineFiles.Any() && await victim.IsReadyAsync());
         (await victim.StrongQueryAsync("SELECT count(*) FROM t")).Scalar.GetInt32().Should().Be(Rows);
         await cluster.ConvergeAsync();
@@ -175,7 +174,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
         var quarantined = victim.QuarantineFiles.ToHashSet();
         var expected = (await cluster.Master.StrongQueryAsync(Sum)).Rows;
 
-        // Only a comparison can find a changed row, and reads do not wait for one.
+        // Only a comparison can find a changed row with a valid checksum, and reads do not wait for one.
         await using var readers = new Readers(cluster, expected, mayBeWrong: harm == Harm.ChangedRow ? victim : null);
         await readers.WaitForProgressAsync(cluster, cluster.Nodes);
         victim.Kill();
@@ -229,7 +228,7 @@ public sealed class VerificationTests(ITestOutputHelper output)
         switch (harm)
         {
             case Harm.ChangedRow:
-                await SqliteProgram.RunAsync(path, "UPDATE t SET v = v + 1 WHERE id = 77");
+                FilePages.ChangeWithChecksums(path, "UPDATE t SET v = v + 1 WHERE id = 77");
                 break;
             case Harm.DroppedTable:
                 await SqliteProgram.RunAsync(path, "DROP TABLE t");

@@ -116,7 +116,7 @@ function Result({ result }: { result: Verification }) {
         ))}
       </Group>
       {result.databases.length > 0 && (
-        <ScrollTable label="Differences" columns={['Table', 'Nodes', 'First rows', 'Difference']}>
+        <ScrollTable label="Differences" columns={['Table', 'Nodes', 'Difference']}>
           {result.databases.flatMap(d =>
             d.tables.map(t => (
               <Table.Tr key={`${d.name}.${t.table}`}>
@@ -124,7 +124,6 @@ function Result({ result }: { result: Verification }) {
                   {d.name}.{t.table}
                 </Table.Td>
                 <Table.Td data-label="Nodes">{t.nodes.join(', ')}</Table.Td>
-                <Table.Td data-label="First rows" className="mono">{t.keys.join('; ')}</Table.Td>
                 <Table.Td data-label="Difference">{t.detail}</Table.Td>
               </Table.Tr>
             )),
