@@ -68,14 +68,15 @@ internal sealed unsafe class Fts5
     /// Has a table set <see cref="HasShownReadCount"/> until it is closed. The query <c>'*reads'</c> returns how many
     /// pages this connection has read from the index. Its text can be computed, so only the table's method xFilter can recognize it.
     /// </summary>
+    /// <returns>False if the table cannot be opened.</returns>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public void Watch(Connection connection, string table)
+    public bool Watch(Connection connection, string table)
     {
-        // This other diagnostic query opens a cursor without reading anything. If it fails, the client's statement will too.
+        // This other diagnostic query opens a cursor without reading anything. If it fails, so will any use of the table.
         var sql = $"SELECT 1 FROM main.{SqlName.Quote(table)}('*id')";
         if (connection.FindQueryError(sql) is not null)
         {
-            return;
+            return false;
         }
 
         using var query = connection.CreateInternal(sql);
@@ -88,6 +89,8 @@ internal sealed unsafe class Fts5
         {
             *module = _watchedModules.GetOrAdd(*module, CreateWatchedModule, connection.Library.Context);
         }
+
+        return true;
     }
 
     private static nint CreateWatchedModule(nint original, nint library)

@@ -5,6 +5,7 @@ using unsafe AuthorizeCallback = delegate* unmanaged<nint, int, byte*, byte*, by
 using unsafe CollationCallback = delegate* unmanaged<nint, int, byte*, int, byte*, int>;
 using unsafe ExtensionEntry = delegate* unmanaged<nint, nint*, nint*, int>;
 using unsafe PreupdateCallback = delegate* unmanaged<nint, nint, int, byte*, byte*, long, long, void>;
+using unsafe TraceCallback = delegate* unmanaged<uint, nint, nint, byte*, int>;
 using unsafe UpdateCallback = delegate* unmanaged<nint, int, byte*, byte*, long, void>;
 using unsafe WalCallback = delegate* unmanaged<nint, nint, byte*, int, int>;
 
@@ -91,6 +92,8 @@ internal sealed unsafe class Sqlite3(nint library)
         (delegate* unmanaged<nint, AuthorizeCallback, nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, delegate* unmanaged<nint, int>, nint, void> sqlite3_progress_handler =
         (delegate* unmanaged<nint, int, delegate* unmanaged<nint, int>, nint, void>)Export(library);
+    public readonly delegate* unmanaged<nint, uint, TraceCallback, nint, int> sqlite3_trace_v2 =
+        (delegate* unmanaged<nint, uint, TraceCallback, nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, UpdateCallback, nint, nint> sqlite3_update_hook =
         (delegate* unmanaged<nint, UpdateCallback, nint, nint>)Export(library);
     public readonly delegate* unmanaged<nint, byte*, int, int, nint, nint, nint, nint, nint, int> sqlite3_create_function_v2 =
@@ -155,6 +158,7 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<nint, int> sqlite3_clear_bindings = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_finalize = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, nint, nint> sqlite3_next_stmt = (delegate* unmanaged<nint, nint, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, byte*> sqlite3_sql = (delegate* unmanaged<nint, byte*>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_stmt_readonly = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_stmt_isexplain = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int, int, int> sqlite3_stmt_status =

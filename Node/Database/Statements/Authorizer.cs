@@ -19,7 +19,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private readonly List<string> _writtenTables = [];
 
     private readonly HashSet<string> _usedNames = [];
-    private readonly HashSet<string> _searchedTables = [];
     private bool _preparing;
     private bool _schema;
     private bool _temporary;
@@ -48,6 +47,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>Set while internal statements run. They may do anything.</summary>
     public bool Bypass { get; set; }
 
+    /// <summary>Set while a query is compiled only to check it. Then no read of <c>sqlite_master</c> is SQLite's own.</summary>
+    public bool IsCheckingQuery { get; set; }
+
     /// <summary>
     /// Whether SQLite has begun to compile a client's schema statement since it has read the schema. That alone changes its copy, even if
     /// the statement is invalid, refused or only explained: <c>CREATE INDEX</c> raises the estimate of the table's rows. This connection
@@ -73,14 +75,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>On a writer with extensions: the functions and tables that the last compiled statement uses, also indirectly.</summary>
     public IReadOnlyCollection<string> UsedNames => _usedNames;
 
-    /// <summary>
-    /// On a writer: the tables of which that statement reads a column with the table's own name, as full-text searches do.
-    /// </summary>
-    public IReadOnlyCollection<string> SearchedTables => _searchedTables;
-
-    /// <summary>On a writer: whether that statement contains a query of a view or trigger.</summary>
-    public bool SelectsIndirectly { get; private set; }
-
     /// <summary>Must be called before a statement is compiled.</summary>
     /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
     public void BeginPrepare(bool maySetPragma)
@@ -92,8 +86,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         _pragma = null;
         _writtenTables.Clear();
         _usedNames.Clear();
-        _searchedTables.Clear();
-        SelectsIndirectly = false;
         Refusal = null;
     }
 
@@ -181,10 +173,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         _asked = true;
-        if (_preparing && forWrites)
+        if (_preparing && forWrites && extensions != SqliteExtensions.None)
         {
-            NoteUse(action, first, second);
-            SelectsIndirectly |= isIndirect && action == AuthorizerAction.Select;
+            _usedNames.Add(Text(action == AuthorizerAction.Function ? second : first));
         }
 
         if (_preparing && ChangedTableOf(action, first, second) is var changed && IsUndeclaredShadow(changed))
@@ -204,8 +195,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
             case AuthorizerAction.Read when IsInWrite && ReadsStoredSchema(first, schema, isIndirect):
                 return Refuse(
-                    "A write cannot read sqlite_master through a view, a trigger or IN: it would see internal tables, and have "
-                        + "another result in a restore. Nothing was changed; select FROM sqlite_master in the statement itself."
+                    "A write cannot read sqlite_master through a view, a trigger, a virtual table or IN: it would see internal tables, "
+                        + "and have another result in a restore. Nothing was changed; select FROM sqlite_master in the statement itself, "
+                        + "for example to copy its rows into an ordinary table."
                 );
 
             case AuthorizerAction.Read:
@@ -360,12 +352,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
     /// <summary>
     /// Whether a client reads the real <c>sqlite_master</c>, where <see cref="SchemaListing"/> could not replace it. Schema statements read
-    /// it themselves, but <c>CREATE TABLE ... AS</c> only after its query. <see cref="SchemaTable"/> reads it during the execution.
+    /// it themselves, but <c>CREATE TABLE ... AS</c> only after its query. <see cref="InnerQueries"/> covers the execution.
     /// </summary>
     private bool ReadsStoredSchema(ReadOnlySpan<byte> table, ReadOnlySpan<byte> schema, bool isIndirect) =>
         (Is(table, "sqlite_master"u8) || Is(table, "sqlite_schema"u8))
         && !Is(schema, "temp"u8)
-        && (isIndirect || (_preparing && !_hasUpdatedSchema && _schemaSummary?.Operation is null or "CREATE TABLE"));
+        && (isIndirect || IsCheckingQuery || (_preparing && !_hasUpdatedSchema && _schemaSummary?.Operation is null or "CREATE TABLE"));
 
     private int DecideRowWrite(AuthorizerAction action, ReadOnlySpan<byte> table, bool isIndirect)
     {
@@ -438,19 +430,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         return !IsInternal(argument) && !StartsWith(argument, "sqlite_autoindex__distdb_"u8) ? Allow
             : _preparing ? RefuseInternal()
             : Ignore;
-    }
-
-    private void NoteUse(AuthorizerAction action, ReadOnlySpan<byte> first, ReadOnlySpan<byte> second)
-    {
-        if (action == AuthorizerAction.Read && first.SequenceEqual(second))
-        {
-            _searchedTables.Add(Text(first));
-        }
-
-        if (extensions != SqliteExtensions.None)
-        {
-            _usedNames.Add(Text(action == AuthorizerAction.Function ? second : first));
-        }
     }
 
     private void NoteSchema(AuthorizerAction action, ReadOnlySpan<byte> name, ReadOnlySpan<byte> schema)

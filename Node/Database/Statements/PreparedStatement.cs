@@ -42,12 +42,6 @@ internal sealed unsafe class PreparedStatement : IDisposable
     /// <inheritdoc cref="Authorizer.UsedNames"/>
     public string[] UsedNames { get; init; } = [];
 
-    /// <inheritdoc cref="Authorizer.SearchedTables"/>
-    public string[] SearchedTables { get; init; } = [];
-
-    /// <inheritdoc cref="Authorizer.SelectsIndirectly"/>
-    public bool SelectsIndirectly { get; init; }
-
     /// <summary>What the authorizer allows it.</summary>
     public StatementContext Context { get; init; }
 

@@ -1,4 +1,7 @@
+using System.Text;
 using DistDb.Data.Core;
+using DistDb.Node.Commands;
+using DistDb.Node.Database.Native;
 
 namespace DistDb.Node.Database.Statements;
 
@@ -69,6 +72,23 @@ internal sealed class SchemaCompiler(Connection connection)
         finally
         {
             connection.Limit.Disarm();
+        }
+    }
+
+    /// <summary>Compiles a query with the rules for a client's write. The client's statement may be running.</summary>
+    /// <returns>Why a write cannot use the query, or null.</returns>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public unsafe Failure? FindFailureInWrite(string query)
+    {
+        var (authorizer, bytes) = (connection.Authorizer, Encoding.UTF8.GetBytes(query));
+        var bypass = authorizer.Bypass;
+        fixed (byte* text = bytes)
+        {
+            (authorizer.Bypass, authorizer.IsCheckingQuery) = (false, true);
+            var code = connection.Sqlite.Prepare(connection.Handle, text, bytes.Length, 0, out var handle, out _);
+            (authorizer.Bypass, authorizer.IsCheckingQuery) = (bypass, false);
+            _ = connection.Sqlite.sqlite3_finalize(handle);
+            return code == Sqlite3.Ok ? null : SqliteErrors.ToFailure(connection, code);
         }
     }
 

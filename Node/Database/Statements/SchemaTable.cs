@@ -17,12 +17,14 @@ internal static unsafe class SchemaTable
     /// <summary>The module's name. Every connection can query it like a table without creating one.</summary>
     public const string Name = "distdb_schema";
 
+    /// <summary>The query that its cursors run.</summary>
+    public static readonly string Query =
+        $"SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_master WHERE {SchemaListing.IsListed} AND "
+        + SchemaListing.IsOfUser("tbl_name");
+
     private const int RootPageColumn = 3;
 
-    private static readonly byte[] _query = Encoding.UTF8.GetBytes(
-        $"SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_master WHERE {SchemaListing.IsListed} AND "
-            + SchemaListing.IsOfUser("tbl_name")
-    );
+    private static readonly byte[] _query = Encoding.UTF8.GetBytes(Query);
 
     private static readonly Sqlite3.Module* _module = QueryTable.CreateModule(&Connect, &BestIndex, &Filter, &Next, &Column);
 

@@ -177,8 +177,6 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             Context = authorizer.Context,
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],
             UsedNames = [.. authorizer.UsedNames],
-            SearchedTables = [.. authorizer.SearchedTables],
-            SelectsIndirectly = authorizer.SelectsIndirectly,
         };
         return true;
     }

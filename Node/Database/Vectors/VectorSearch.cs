@@ -14,6 +14,12 @@ internal static unsafe class VectorSearch
     /// <summary>The module's name.</summary>
     public const string Name = "vector_top_k";
 
+    /// <summary>The query with which a search finds the definition of its index.</summary>
+    public const string FindIndex = """
+        SELECT rowid, tbl_name, sql FROM main.sqlite_master WHERE type = 'index' AND ?1 COLLATE NOCASE IN (name, 'main.' || name)
+        ORDER BY length(name) DESC
+        """;
+
     /// <summary>The arguments are the first columns.</summary>
     private const int ArgumentCount = 3;
 
@@ -128,10 +134,6 @@ internal static unsafe class VectorSearch
             throw new FormatException($"The number of rows must be an integer from 0. {Usage}");
         }
 
-        const string FindIndex = """
-            SELECT rowid, tbl_name, sql FROM main.sqlite_master WHERE type = 'index' AND ?1 COLLATE NOCASE IN (name, 'main.' || name)
-            ORDER BY length(name) DESC
-            """;
         if (Run(cursor, FindIndex, name) is var found and not Sqlite3.Ok)
         {
             return found;

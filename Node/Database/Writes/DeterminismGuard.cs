@@ -1,4 +1,3 @@
-using System.Buffers;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
@@ -9,7 +8,7 @@ namespace DistDb.Node.Database.Writes;
 /// Refuses the statements whose results would differ between replicas in ways that SQLite's authorizer cannot see. Only the leader refuses
 /// them, because the log of an earlier release may contain such a statement.
 /// </summary>
-internal sealed class DeterminismGuard(Connection connection, WriterSchema schema)
+internal sealed class DeterminismGuard(Connection connection, WriterSchema schema) : IDisposable
 {
     private const string Sequences = "sqlite_sequence";
 
@@ -18,16 +17,19 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
         UNION ALL SELECT 'temp' FROM sqlite_temp_master WHERE name = '{Sequences}'
         """;
 
-    private static readonly SearchValues<string> _joinsByName = SearchValues.Create(
-        ["USING", "NATURAL"],
-        StringComparison.OrdinalIgnoreCase
-    );
+    private readonly InnerQueries _innerQueries = new(connection);
+
+    // SQLite compiles it again whenever the schema has changed or was discarded. The latter closes all virtual tables, and some rollbacks
+    // cause it without WriterSchema's knowledge.
+    private readonly InternalStatement _useSchema = connection.CreateInternal("SELECT 1 FROM main.sqlite_master LIMIT 0");
+    private int? _schemaGeneration;
+    private List<string> _unwatchedTables = [];
 
     // Whether sqlite_sequence has ever had a very high rowid; null until the first write. It stays true, because a rollback can bring the
     // row back.
     private bool? _hasHighSequence;
 
-    /// <summary>Must be called before a statement runs.</summary>
+    /// <summary>Must be called before a statement runs. <see cref="Release"/> must follow.</summary>
     /// <param name="statement">The statement, with its references.</param>
     /// <param name="prepared">Its compiled form.</param>
     /// <param name="mode">A replayed statement is never refused.</param>
@@ -42,16 +44,8 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
             return null;
         }
 
-        if (!schema.VirtualTables.IsEmpty)
-        {
-            // SQLite does not tell the authorizer about the columns of a join by name.
-            var mayJoinByName = prepared.SelectsIndirectly || statement.Sql.AsSpan().ContainsAny(_joinsByName);
-            foreach (var table in schema.VirtualTables.Fts5Tables.Where(table => mayJoinByName || prepared.SearchedTables.Contains(table)))
-            {
-                connection.Fts5!.Watch(connection, table);
-            }
-        }
-
+        WatchVirtualTables();
+        _innerQueries.Begin(prepared);
         return RandomColumnNames.FindUsed(connection, statement) is { } name
             ? new(
                 FailureCode.Forbidden,
@@ -75,6 +69,11 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
             return null;
         }
 
+        if (_innerQueries.Failure is { } failure)
+        {
+            return failure;
+        }
+
         if (Fts5.HasShownReadCount)
         {
             return new(
@@ -92,6 +91,28 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
                     + $"changed; give the rows of {Sequences} smaller rowids."
             )
             : null;
+    }
+
+    /// <summary>Must be called after a statement, whatever its outcome is.</summary>
+    public void Release() => _innerQueries.End();
+
+    public void Dispose() => _useSchema.Dispose();
+
+    /// <summary>Watches all FTS5 tables, because a statement can reach any of them through another virtual table.</summary>
+    private void WatchVirtualTables()
+    {
+        _useSchema.Run();
+        if (_schemaGeneration != _useSchema.RecompileCount)
+        {
+            _innerQueries.Forget();
+            _unwatchedTables = [.. schema.VirtualTables.Fts5Tables];
+            _schemaGeneration = _useSchema.RecompileCount;
+        }
+
+        if (_unwatchedTables.Count > 0)
+        {
+            _unwatchedTables = _unwatchedTables.FindAll(table => !connection.Fts5!.Watch(connection, table));
+        }
     }
 
     private bool HasSequenceFrom(long rowid) =>

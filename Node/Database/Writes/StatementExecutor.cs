@@ -203,6 +203,7 @@ internal sealed class StatementExecutor(
         _beginStep.Dispose();
         _releaseStep.Dispose();
         _rollBackStep.Dispose();
+        _guard.Dispose();
     }
 
     /// <summary>Sets all state that belongs to an execution, or resets it if the scope is null.</summary>
@@ -310,6 +311,7 @@ internal sealed class StatementExecutor(
         }
         finally
         {
+            _guard.Release();
             prepared.Release();
             if (sparesDisk)
             {

@@ -70,7 +70,7 @@ internal static class SqlRefusals
             "CREATE TABLE x AS SELECT * FROM pragma_index_list('t')"
         ),
         new(
-            "in writes: reading `sqlite_schema` through a view, a trigger or `IN`",
+            "in writes: reading `sqlite_schema` through a view, a trigger, a virtual table or `IN`",
             "INSERT INTO t(b) SELECT (1, 2, 3, 4, 5) IN sqlite_schema"
         ),
         new(
