@@ -38,6 +38,12 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// </summary>
     public bool IsDescribing { get; set; }
 
+    /// <summary>
+    /// Set while the writer repeats statements that the leader has accepted. Their reads are not checked again, because a replica may see
+    /// more of them: FTS4 compiles a query of its external content when it opens a table, which the leader may have had open already.
+    /// </summary>
+    public bool IsReplaying { get; set; }
+
     /// <summary>Whether this is the connection of a database's writer.</summary>
     public bool IsForWrites => forWrites;
 
@@ -193,6 +199,17 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             case AuthorizerAction.Recursive:
                 return Allow;
 
+            // The pages of temporary tables depend on the connection's earlier ones.
+            case AuthorizerAction.Read when Is(schema, "temp"u8) && IsSchemaTable(first) && Is(second, "rootpage"u8):
+                return Ignore;
+
+            case AuthorizerAction.Function when Is(second, "load_extension"u8) || Is(second, "fts3_tokenizer"u8):
+                return Refuse($"{Text(second)}() is not available: it accesses the node's process.");
+
+            case AuthorizerAction.Read
+            or AuthorizerAction.Function when IsReplaying:
+                return Allow;
+
             case AuthorizerAction.Read when IsInWrite && ReadsStoredSchema(first, schema, isIndirect):
                 return Refuse(
                     "A write cannot read sqlite_master through a view, a trigger, a virtual table or IN: it would see internal tables, "
@@ -201,9 +218,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 );
 
             case AuthorizerAction.Read:
-                // The pages of temporary tables depend on the connection's earlier ones.
                 return IsInternal(first) ? RefuseInternal()
-                    : Is(schema, "temp"u8) && IsSchemaTable(first) && Is(second, "rootpage"u8) ? Ignore
                     : IsInWrite && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
                     // SchemaListing could not replace it, so it would return the counter of whichever connection executes it.
                     : Is(first, "pragma_data_version"u8)
@@ -227,13 +242,11 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
                 );
 
             case AuthorizerAction.Function:
-                return Is(second, "load_extension"u8) || Is(second, "fts3_tokenizer"u8)
-                        ? Refuse($"{Text(second)}() is not available: it accesses the node's process.")
-                    : forWrites && extensions.IsUnstable(Text(second))
-                        ? Refuse(
-                            $"{Text(second)}() is not available in writes: the extension does not declare it as deterministic, so replicas "
-                                + "could differ. Query it first, and send the value as a parameter."
-                        )
+                return forWrites && extensions.IsUnstable(Text(second))
+                    ? Refuse(
+                        $"{Text(second)}() is not available in writes: the extension does not declare it as deterministic, so replicas "
+                            + "could differ. Query it first, and send the value as a parameter."
+                    )
                     : Allow;
 
             case AuthorizerAction.Pragma:

@@ -214,6 +214,7 @@ internal sealed class StatementExecutor(
         _runner.KeptBytesLeft = scope?.Rights.ResultBytesMax ?? 0;
         _runner.ResultMemory = scope?.Rights.ResultMemory;
         (connection.Authorizer.IsDescribing, connection.Authorizer.Bypass) = (false, true);
+        connection.Authorizer.IsReplaying = scope?.Mode == ExecutionMode.Replay;
         (connection.Counters.Values, connection.WatchedRow) = (null, null);
         connection.Limit.Disarm();
         if (scope is null)

@@ -185,6 +185,23 @@ public sealed class InnerQueryTests : IDisposable
         _database.Value("SELECT name FROM t").Text.Should().Be("tea");
     }
 
+    /// <summary>A replica may have to open a virtual table that the leader had open, and then compiles more queries.</summary>
+    [Theory]
+    [InlineData("INSERT INTO t SELECT cid + 1 FROM pragma_table_info('t')")]
+    [InlineData("INSERT INTO t SELECT id FROM _distdb_state")]
+    [InlineData("INSERT INTO t SELECT 't' IN (SELECT name FROM objects)")]
+    public void The_reads_of_a_logged_write_are_not_checked_again(string sql)
+    {
+        _database.Do("CREATE VIEW objects AS SELECT name FROM sqlite_master");
+        var logged = _database.Log(_database.Command(Sql("INSERT INTO t VALUES (1)")))[0];
+
+        _database.Writer.Begin(_database.NextEntry());
+        _database.Writer.Replay(new(_database.Command(Sql(sql)), logged.Effect), 0, collectRows: false);
+        _database.Writer.Commit();
+
+        _database.Value("SELECT count(*) FROM t").Integer.Should().Be(1);
+    }
+
     /// <summary>The replica restarts before each write, so it has no open virtual tables.</summary>
     private void DoOnLeaderAndReplica(params string[] statements)
     {
