@@ -45,6 +45,9 @@ internal sealed unsafe class PreparedStatement : IDisposable
     /// <summary>What the authorizer allows it.</summary>
     public StatementContext Context { get; init; }
 
+    /// <summary>Whether it was compiled for a replay, so that its reads were not checked.</summary>
+    public bool IsForReplay { get; init; }
+
     /// <summary>Whether the cache keeps it.</summary>
     public bool IsKept { get; }
 

@@ -36,7 +36,12 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     public bool TryGet(string sql, [NotNullWhen(true)] out PreparedStatement? statement, [NotNullWhen(false)] out Failure? failure)
     {
         connection.Limit.BeginStatement();
-        if (_bySql.TryGetValue(sql, out var node))
+        if (_bySql.TryGetValue(sql, out var node) && node.Value.Statement.IsForReplay && !connection.Authorizer.IsReplaying)
+        {
+            // The log of an earlier release may contain a statement that is refused now.
+            Forget(node);
+        }
+        else if (node is not null)
         {
             if (node != _recent.First)
             {
@@ -175,6 +180,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             Sql = original,
             Replacements = replacements,
             Context = authorizer.Context,
+            IsForReplay = authorizer.IsReplaying,
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],
             UsedNames = [.. authorizer.UsedNames],
         };

@@ -190,7 +190,7 @@ public sealed class InnerQueryTests : IDisposable
     [InlineData("INSERT INTO t SELECT cid + 1 FROM pragma_table_info('t')")]
     [InlineData("INSERT INTO t SELECT id FROM _distdb_state")]
     [InlineData("INSERT INTO t SELECT 't' IN (SELECT name FROM objects)")]
-    public void The_reads_of_a_logged_write_are_not_checked_again(string sql)
+    public void Reads_are_checked_for_a_new_write_but_not_for_a_logged_one(string sql)
     {
         _database.Do("CREATE VIEW objects AS SELECT name FROM sqlite_master");
         var logged = _database.Log(_database.Command(Sql("INSERT INTO t VALUES (1)")))[0];
@@ -200,6 +200,7 @@ public sealed class InnerQueryTests : IDisposable
         _database.Writer.Commit();
 
         _database.Value("SELECT count(*) FROM t").Integer.Should().Be(1);
+        _database.Fail(sql).Code.Should().Be(FailureCode.Forbidden, "a new write must not use the statement that the replay has compiled");
     }
 
     /// <summary>The replica restarts before each write, so it has no open virtual tables.</summary>
