@@ -20,6 +20,7 @@ internal sealed class DatabaseReader : IDisposable
     private readonly Connection _connection;
     private readonly StatementCache _statements;
     private readonly StatementRunner _runner;
+    private readonly InnerQueries _innerQueries;
     private readonly DatabaseOptions _options;
     private readonly long _resultBytesMax;
 
@@ -36,6 +37,7 @@ internal sealed class DatabaseReader : IDisposable
         _connection = Connection.OpenReader(path, options.Library, foreignKeys, options.BusyTimeout, options.Extensions);
         _statements = new(_connection, options.StatementCacheSize);
         _runner = new(_connection) { RowBytesMax = options.ResultBytesMax };
+        _innerQueries = new(_connection);
         _options = options;
         _pin = _connection.CreateInternal("SELECT max(rowid) FROM sqlite_schema");
         _resultBytesMax = options.ResultBytesMax;
@@ -87,7 +89,7 @@ internal sealed class DatabaseReader : IDisposable
     {
         RowCollector? collector = rows;
         Failure? exceeded = null;
-        var failure = _runner.Fetch(
+        var failure = FetchChecked(
             statement,
             ref collector,
             memory: null,
@@ -234,6 +236,7 @@ internal sealed class DatabaseReader : IDisposable
             if (_pin.RecompileCount is var generation && generation != _schemaGeneration)
             {
                 _statements.Clear();
+                _innerQueries.Forget();
                 _schemaGeneration = generation;
             }
 
@@ -270,7 +273,7 @@ internal sealed class DatabaseReader : IDisposable
         }
 
         var gatheredMax = limits.RowsMax is null ? GatheredBytesMax : long.MaxValue;
-        failure = _runner.Fetch(
+        failure = FetchChecked(
             statement,
             ref rows,
             limits.Memory,
@@ -289,6 +292,28 @@ internal sealed class DatabaseReader : IDisposable
         var first = rows.ToRowSet();
         rows.Take();
         return isDone ? new ReadOutcome.RowsRead(first) : new ReadOutcome.RowsBegun(first, new(this, statement, rows));
+    }
+
+    /// <summary>Calls <see cref="StatementRunner.Fetch"/>, and checks what virtual tables read meanwhile.</summary>
+    private Failure? FetchChecked(
+        PreparedStatement statement,
+        [NotNull] ref RowCollector? rows,
+        MemoryReservation? memory,
+        Func<RowCollector, bool> isEnough,
+        out bool isDone
+    )
+    {
+        _innerQueries.Begin(statement);
+        try
+        {
+            var failure = _runner.Fetch(statement, ref rows, memory, isEnough, out isDone);
+            _connection.ThrowIfCallbackFailed();
+            return _innerQueries.Failure ?? failure;
+        }
+        finally
+        {
+            _innerQueries.End();
+        }
     }
 
     private static Failure? MemoryFailure(RowCollector rows) => rows.LacksMemory ? MemoryBudget.Exhausted : null;

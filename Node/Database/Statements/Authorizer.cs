@@ -16,6 +16,9 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private const int Allow = 0;
     private const int Ignore = 2;
 
+    private const string InternalRefusal =
+        $"Names that begin with {InternalSchema.Prefix} are reserved for internal tables; choose another name.";
+
     private readonly List<string> _writtenTables = [];
 
     private readonly HashSet<string> _usedNames = [];
@@ -210,20 +213,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             or AuthorizerAction.Function when IsReplaying:
                 return Allow;
 
-            case AuthorizerAction.Read when IsInWrite && ReadsStoredSchema(first, schema, isIndirect):
-                return Refuse(
-                    "A write cannot read sqlite_master through a view, a trigger, a virtual table or IN: it would see internal tables, "
-                        + "and have another result in a restore. Nothing was changed; select FROM sqlite_master in the statement itself, "
-                        + "for example to copy its rows into an ordinary table."
-                );
-
             case AuthorizerAction.Read:
-                return IsInternal(first) ? RefuseInternal()
-                    : IsInWrite && StartsWith(first, "pragma_"u8) && !IsAlterTableCheck(first) ? RefuseOwnState(first)
-                    // SchemaListing could not replace it, so it would return the counter of whichever connection executes it.
-                    : Is(first, "pragma_data_version"u8)
-                        ? Refuse("pragma_data_version is not available here; select FROM it in the query itself.")
-                    : Allow;
+                return FindReadRefusal(first, schema, isIndirect) is { } refusal ? Refuse(refusal) : Allow;
 
             case AuthorizerAction.Insert:
             case AuthorizerAction.Update:
@@ -307,6 +298,16 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
     }
 
+    /// <summary>Returns why a client's statement cannot read a table of the main schema, or null. It does not set a refusal.</summary>
+    public string? FindReadRefusal(string table) => FindReadRefusal(Encoding.UTF8.GetBytes(table), "main"u8, isIndirect: true);
+
+    /// <summary>Sets <see cref="Refusal"/>, and returns the code with which the callback denies an operation.</summary>
+    public int Refuse(string reason)
+    {
+        Refusal = reason;
+        return Sqlite3.Deny;
+    }
+
     /// <inheritdoc cref="IsUndeclaredShadow(ReadOnlySpan{byte})"/>
     public bool IsUndeclaredShadow(string table) => IsUndeclaredShadow(Encoding.UTF8.GetBytes(table));
 
@@ -371,6 +372,20 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         (Is(table, "sqlite_master"u8) || Is(table, "sqlite_schema"u8))
         && !Is(schema, "temp"u8)
         && (isIndirect || IsCheckingQuery || (_preparing && !_hasUpdatedSchema && _schemaSummary?.Operation is null or "CREATE TABLE"));
+
+    /// <summary>The rules for reading a table. <see cref="OpenedTables"/> must know the names of all tables that they refuse.</summary>
+    private string? FindReadRefusal(ReadOnlySpan<byte> table, ReadOnlySpan<byte> schema, bool isIndirect) =>
+        IsInternal(table) ? InternalRefusal
+        : IsInWrite && ReadsStoredSchema(table, schema, isIndirect)
+            ? "A write cannot read sqlite_master through a view, a trigger, a virtual table or IN: it would see internal tables, "
+                + "and have another result in a restore. Nothing was changed; select FROM sqlite_master in the statement itself, "
+                + "for example to copy its rows into an ordinary table."
+        : IsInWrite && StartsWith(table, "pragma_"u8) && !IsAlterTableCheck(table)
+            ? $"The table \"{Text(table)}\" cannot be read in a write: its content may differ between replicas. "
+                + "Query it first and send the values as parameters."
+        // SchemaListing could not replace it, so it would return the counter of whichever connection executes it.
+        : Is(table, "pragma_data_version"u8) ? "pragma_data_version is not available here; select FROM it in the query itself."
+        : null;
 
     private int DecideRowWrite(AuthorizerAction action, ReadOnlySpan<byte> table, bool isIndirect)
     {
@@ -506,20 +521,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
             $"PRAGMA {pragma} is not available in writes, because its value may differ between replicas. Send it with command \"query\"."
         );
 
-    private int RefuseInternal() =>
-        Refuse($"Names that begin with {InternalSchema.Prefix} are reserved for internal tables; choose another name.");
-
-    private int RefuseOwnState(ReadOnlySpan<byte> table) =>
-        Refuse(
-            $"The table \"{Text(table)}\" cannot be read in a write: its content may differ between replicas. "
-                + "Query it first and send the values as parameters."
-        );
-
-    private int Refuse(string reason)
-    {
-        Refusal = reason;
-        return Sqlite3.Deny;
-    }
+    private int RefuseInternal() => Refuse(InternalRefusal);
 
     private static bool IsInternal(ReadOnlySpan<byte> name) => StartsWith(name, "_distdb_"u8);
 

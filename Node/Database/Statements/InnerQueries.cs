@@ -7,11 +7,12 @@ using DistDb.Node.Database.Vectors;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Applies the rules for writes to the queries that run within a client's statement, such as the one with which a full-text table reads
-/// its external content.
+/// Applies the rules for a client's statement to the queries that run within it, such as the one with which a full-text table reads its
+/// external content.
 /// <para>The authorizer cannot do that alone. It sees such a query only when it is compiled, and virtual tables keep their compiled
 /// queries. Nor can it tell the query from SQLite's own uses of <c>sqlite_master</c>. But SQLite's trace callback reports every statement
-/// that starts, so this class compiles each reported query once more for the authorizer.</para>
+/// that starts, so this class compiles each reported query once more for the authorizer. Outside of writes, it only asks
+/// <see cref="OpenedTables"/>, and only if the schema mentions a table that clients must not read.</para>
 /// </summary>
 internal sealed unsafe class InnerQueries(Connection connection)
 {
@@ -22,16 +23,22 @@ internal sealed unsafe class InnerQueries(Connection connection)
     private const int AllowedLengthMax = 256 * 1024;
 
     private readonly HashSet<string> _allowed = [];
+    private readonly OpenedTables _openedTables = new(connection);
     private int _allowedLength;
     private nint _outer;
     private GCHandle _self;
 
-    /// <summary>Why the statement must be rolled back, or null. Valid until <see cref="End"/>.</summary>
+    /// <summary>Why the statement must be rolled back and its rows discarded, or null. Valid until <see cref="End"/>.</summary>
     public Failure? Failure { get; private set; }
 
     /// <summary>Checks the inner queries of a statement that is about to run. <see cref="End"/> must follow.</summary>
     public void Begin(PreparedStatement statement)
     {
+        if (!connection.Authorizer.IsInWrite && !_openedTables.MayReachForbiddenTable())
+        {
+            return;
+        }
+
         (_outer, _self) = (statement.Handle, GCHandle.Alloc(this));
         _ = connection.Sqlite.sqlite3_trace_v2(connection.Handle, TraceStatements, &Started, GCHandle.ToIntPtr(_self));
     }
@@ -52,6 +59,7 @@ internal sealed unsafe class InnerQueries(Connection connection)
     {
         _allowed.Clear();
         _allowedLength = 0;
+        _openedTables.Forget();
     }
 
     [UnmanagedCallersOnly]
@@ -86,7 +94,8 @@ internal sealed unsafe class InnerQueries(Connection connection)
             return;
         }
 
-        Failure = new SchemaCompiler(connection).FindFailureInWrite(sql);
+        Failure = connection.Authorizer.IsInWrite ? new SchemaCompiler(connection).FindFailureInWrite(sql) : null;
+        Failure ??= _openedTables.Check(sql);
         if (_allowedLength > AllowedLengthMax)
         {
             Forget();
@@ -96,6 +105,11 @@ internal sealed unsafe class InnerQueries(Connection connection)
         {
             _allowed.Add(sql);
             _allowedLength += sql.Length;
+        }
+        else if (!connection.Authorizer.IsForWrites)
+        {
+            // A reader passes its rows on in parts, so it must not get any. On the writer, this would roll back the writes of others.
+            connection.Interrupt();
         }
     }
 }

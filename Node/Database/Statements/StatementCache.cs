@@ -28,6 +28,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         StringComparer.Ordinal
     );
     private readonly LinkedList<(string Sql, PreparedStatement Statement, long Bytes)> _recent = new();
+    private readonly OpenedTables _openedTables = new(connection);
     private long _bytes;
 
     /// <summary>Returns the compiled statement. Call <see cref="PreparedStatement.Release"/> after use.</summary>
@@ -85,6 +86,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
         _recent.Clear();
         _bySql.Clear();
         _bytes = 0;
+        _openedTables.Forget();
     }
 
     public void Dispose() => Clear();
@@ -159,7 +161,7 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             : isVacuum && new SqlTokens(sql).SkipPast("INTO")
                 ? new(FailureCode.Forbidden, "VACUUM INTO is not available; copy the database with a backup instead.")
             : null;
-        if (failure is not null)
+        if (failure is not null || (failure = CheckOpenedTables(sql, handle)) is not null)
         {
             _ = connection.Sqlite.sqlite3_finalize(handle);
             return false;
@@ -185,6 +187,25 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             UsedNames = [.. authorizer.UsedNames],
         };
         return true;
+    }
+
+    /// <param name="handle">The compiled statement. It is finalized if this method throws.</param>
+    private Failure? CheckOpenedTables(string sql, nint handle)
+    {
+        connection.Limit.Arm();
+        try
+        {
+            return connection.Authorizer.IsReplaying ? null : _openedTables.Check(sql);
+        }
+        catch
+        {
+            _ = connection.Sqlite.sqlite3_finalize(handle);
+            throw;
+        }
+        finally
+        {
+            connection.Limit.Disarm();
+        }
     }
 
     /// <param name="rest">The text after the first statement.</param>
