@@ -47,6 +47,19 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
         SqlFunction.Register(sqlite, database, "total_changes"u8, arguments: 0, SqlFunction.Flags, connection, CallTotalChanges);
     }
 
+    /// <summary>
+    /// Sets SQLite's number of changes back to an earlier value, if the next statement would see it. That takes as long as changing so many
+    /// rows, but the statements of clients have <see cref="Values"/> instead.
+    /// </summary>
+    /// <exception cref="StorageFailedException">The storage failed.</exception>
+    public void RestoreChanges(long count)
+    {
+        if (Values is null && connection.Changes != count)
+        {
+            _setChanges.Bind(1, count).Run();
+        }
+    }
+
     /// <summary>Must be called before a statement that writes.</summary>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void BeginWrite()

@@ -166,8 +166,11 @@ internal sealed class StatementExecutor(
     {
         var run = new RunningStatement(statement, ordinals, observer, connection.LastInsertId);
         connection.Counters.Values = statement.Counters ?? Counters;
+        var changesBefore = connection.Changes;
         if (!TryRunSpecial(run) && cache.TryGet(statement.Sql, out var prepared, out run.Failure))
         {
+            // Only the leader inspects a new statement with EXPLAIN (OpenedTables), and SQLite takes that for a write of no rows.
+            connection.Counters.RestoreChanges(changesBefore);
             RunCompiled(run, prepared);
         }
 

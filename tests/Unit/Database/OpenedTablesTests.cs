@@ -105,6 +105,23 @@ public sealed class OpenedTablesTests : IDisposable
         _database.Value("PRAGMA integrity_check").Text.Should().Be("ok");
     }
 
+    /// <summary>Only the leader inspects a statement, so that must leave nothing that the statement can see.</summary>
+    [Fact]
+    public void The_check_does_not_affect_the_number_of_changes()
+    {
+        _database.Do("CREATE VIEW unused AS SELECT * FROM sqlite_master", "CREATE TABLE counts(n)");
+
+        _database.Do("INSERT INTO counts VALUES (changes())");
+        _database.Execute(
+            _database.Transaction(
+                Sql("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 300) INSERT INTO t SELECT n FROM c"),
+                Sql("INSERT INTO counts SELECT changes()")
+            )
+        );
+
+        _database.Value("SELECT group_concat(n) FROM counts").Text.Should().Be("1,300");
+    }
+
     [Fact]
     public void The_cache_checks_new_statements_against_the_current_schema_except_in_a_replay()
     {
