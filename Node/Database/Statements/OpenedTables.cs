@@ -116,7 +116,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
                 continue;
             }
 
-            var code = Sqlite3.Ok;
+            int code;
             if (name.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))
             {
                 var findPages = $"SELECT rootpage FROM main.sqlite_master WHERE tbl_name = '{name}'";
@@ -131,8 +131,10 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
             else
             {
                 found[PageOf(0, SchemaPage)] = refusal;
+                continue;
             }
 
+            // A client chooses the number of these queries, and each is too short for SQLite to look at the time limit.
             if (code != Sqlite3.Ok || connection.Limit.IsReached)
             {
                 return code == Sqlite3.Ok ? SqliteErrors.Interrupt : code;
