@@ -545,7 +545,7 @@ public sealed class VerificationTests
 
     [Scenario]
     [Trait("Suite", "extended")]
-    public async Task Overwritten_pages_are_reported_with_the_first_unreadable_row()
+    public async Task Overwritten_pages_are_reported_with_their_table()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => _verified);
         (
@@ -568,13 +568,17 @@ public sealed class VerificationTests
         await cluster.SettleAsync();
         await cluster.CrashAsync(2);
         cluster.OverwritePage(2, "row 1234");
+
+        // The wrong checksum starts a repair at once, which would replace the file before the comparison has read the rest.
+        var chunks = cluster.Network.Hold(letter => letter.Message is SnapshotChunk);
         await cluster.StartAsync(2);
-        await WaitUntilHealedAsync(cluster, 2);
         await Wait.ForAsync(() =>
             cluster
                 .Messages.Should()
                 .Contain(m => m.Contains("node 2 is damaged") && m.Contains("table w: node 2 cannot read it completely"))
         );
+        chunks.Release();
+        await WaitUntilHealedAsync(cluster, 2);
         await cluster.CheckAsync();
     }
 
