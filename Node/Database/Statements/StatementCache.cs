@@ -139,7 +139,13 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
 
         var authorizer = connection.Authorizer;
         var code = Compile(sql, setsSameValue, out var handle, out var kind, out var rest);
-        if (code == Sqlite3.Ok && authorizer.MayHaveOpenedVirtualTable)
+        var isRefusedDrop = code != Sqlite3.Ok && authorizer.Refusal is not null && new SqlTokens(sql).IsKeyword("DROP");
+        if (isRefusedDrop)
+        {
+            OpenDroppedTable(sql);
+        }
+
+        if (isRefusedDrop || (code == Sqlite3.Ok && authorizer.MayHaveOpenedVirtualTable))
         {
             // Now the table is open, so the authorizer sees only the client's statement. Otherwise its decision would depend on what this
             // connection has done before, and a replica could refuse a write that the leader has accepted.
@@ -187,6 +193,19 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             UsedNames = [.. authorizer.UsedNames],
         };
         return true;
+    }
+
+    /// <summary>
+    /// Compiles a DROP as a replica would, without checking its reads. SQLite first opens the table, and FTS4 may then compile a query of
+    /// content that a write cannot read. That query never runs.
+    /// </summary>
+    private void OpenDroppedTable(string sql)
+    {
+        var wasReplaying = connection.Authorizer.IsReplaying;
+        connection.Authorizer.IsReplaying = true;
+        _ = Compile(sql, maySetPragma: false, out var handle, out _, out _);
+        connection.Authorizer.IsReplaying = wasReplaying;
+        _ = connection.Sqlite.sqlite3_finalize(handle);
     }
 
     /// <param name="handle">The compiled statement. It is finalized if this method throws.</param>

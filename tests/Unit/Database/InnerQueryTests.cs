@@ -185,6 +185,23 @@ public sealed class InnerQueryTests : IDisposable
         _database.Value("SELECT name FROM t").Text.Should().Be("tea");
     }
 
+    /// <summary>SQLite opens a table before it drops it, and FTS4 then compiles a query of the content to learn its columns.</summary>
+    [Theory]
+    [InlineData("CREATE VIRTUAL TABLE h USING fts4(content=sqlite_schema)")]
+    [InlineData(
+        "CREATE VIEW v AS SELECT 1 AS name",
+        "CREATE VIRTUAL TABLE h USING fts4(content=v)",
+        "DROP VIEW v",
+        "CREATE VIEW v AS SELECT name FROM pragma_function_list"
+    )]
+    public void A_table_can_be_dropped_although_a_write_may_not_read_its_content(params string[] schema)
+    {
+        DoOnLeaderAndReplica([.. schema, "DROP TABLE h"]);
+
+        _database.Value("SELECT count(*) FROM sqlite_master WHERE name LIKE 'h%'").Integer.Should().Be(0);
+        AssertRefused(_database.Fail("DROP TABLE _distdb_state"), "_distdb_");
+    }
+
     /// <summary>A replica may have to open a virtual table that the leader had open, and then compiles more queries.</summary>
     [Theory]
     [InlineData("INSERT INTO t SELECT cid + 1 FROM pragma_table_info('t')")]
