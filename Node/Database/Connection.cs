@@ -217,6 +217,9 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Set when a client creates a temporary table, until <see cref="DeleteTemporaryFile"/>.</summary>
     public bool HasUsedTemporaryTables { get; set; }
 
+    /// <summary>Set by a damaged page until <see cref="ForgetSchema"/>, because SQLite keeps a schema without its statistics.</summary>
+    public bool MayLackStatistics { get; private set; }
+
     /// <summary>On a writer: the pages in the write-ahead log after the last commit. SQLite does no checkpoints by itself.</summary>
     public int WalPageCount { get; set; }
 
@@ -386,10 +389,18 @@ internal sealed unsafe class Connection : IDisposable
     /// <exception cref="StorageFailedException">It has.</exception>
     public void ThrowIfChecksumWasWrong()
     {
-        if (CountedVfs.TakeWrongChecksum(_file))
+        if (TakeWrongChecksum())
         {
             throw StorageFailed(CountedVfs.WrongChecksum);
         }
+    }
+
+    /// <summary>Whether a statement has met a damaged page since the last call.</summary>
+    public bool TakeWrongChecksum()
+    {
+        var wasWrong = _file != 0 && CountedVfs.TakeWrongChecksum(_file);
+        MayLackStatistics |= wasWrong;
+        return wasWrong;
     }
 
     /// <summary>Interrupts running statements. Thread safe.</summary>
@@ -532,7 +543,7 @@ internal sealed unsafe class Connection : IDisposable
     public void ForgetSchema()
     {
         RunInternal("PRAGMA writable_schema = RESET");
-        Authorizer.HasSeenSchemaStatement = false;
+        Authorizer.HasSeenSchemaStatement = MayLackStatistics = false;
     }
 
     /// <summary>Ends all running statements, including those of virtual tables, which must be closed.</summary>
@@ -556,7 +567,7 @@ internal sealed unsafe class Connection : IDisposable
     public StorageFailedException InternalFailed(int code)
     {
         SqlFunction.ThrowIfBug(code);
-        code = CountedVfs.TakeWrongChecksum(_file) ? CountedVfs.WrongChecksum : code;
+        code = TakeWrongChecksum() ? CountedVfs.WrongChecksum : code;
         var said = ErrorMessage;
         var hasLeakedStatement = code == SqliteErrors.Busy && said.EndsWith("SQL statements in progress", StringComparison.Ordinal);
         if (!(SqliteErrors.BlamesStatement(code) || hasLeakedStatement) || _isInspecting)
@@ -610,7 +621,7 @@ internal sealed unsafe class Connection : IDisposable
             }
         }
 
-        if ((_file != 0 && CountedVfs.TakeWrongChecksum(_file)) || code == CountedVfs.WrongChecksum)
+        if (TakeWrongChecksum() || code == CountedVfs.WrongChecksum)
         {
             return StorageFailedException.WrongChecksum(Path);
         }

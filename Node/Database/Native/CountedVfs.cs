@@ -79,7 +79,8 @@ internal static unsafe class CountedVfs
     /// Whether a page of a file from <see cref="FileOf"/> has had a wrong checksum since the last call. The result code of a statement does
     /// not always tell: SQLite ignores errors while it loads statistics, and virtual tables can return other codes.
     /// </summary>
-    public static bool TakeWrongChecksum(nint file) => Interlocked.Exchange(ref (*(FileState**)file)->HadWrongChecksum, false);
+    public static bool TakeWrongChecksum(nint file) =>
+        (*(FileState**)file)->HadWrongChecksum && Interlocked.Exchange(ref (*(FileState**)file)->HadWrongChecksum, false);
 
     /// <summary>
     /// Whether the path of a file from <see cref="FileOf"/> now leads to another one. Unlike <c>sqlite3_file_control</c>, this does not use
@@ -362,6 +363,12 @@ internal static unsafe class CountedVfs
     private static int Write(FileState** file, void* buffer, int count, long offset)
     {
         var state = *file;
+        if (state->IsWal && state->Database->HadWrongChecksum)
+        {
+            // SQLite has ignored the error, which has nevertheless rolled its transaction back. This statement would commit by itself.
+            return WrongChecksum;
+        }
+
         if (state->Database != null && StoreChecksum(file, new(buffer, count), offset) is var failure and not Sqlite3.Ok)
         {
             return failure;

@@ -50,7 +50,7 @@ internal sealed class WriterSchema(Connection connection, StatementCache cache, 
     /// </summary>
     public bool IsTainted
     {
-        get => field || connection.Authorizer.HasSeenSchemaStatement;
+        get => field || connection.Authorizer.HasSeenSchemaStatement || connection.MayLackStatistics;
         set;
     }
 

@@ -41,6 +41,52 @@ public sealed class ChecksumTests : IDisposable
         database.Value("SELECT v FROM other").Text.Should().Be("another table");
     }
 
+    /// <summary>
+    /// SQLite ignores an error while it loads statistics, although that error has rolled its transaction back. The next statement would
+    /// commit by itself, and later ones would have other plans than on the replicas.
+    /// </summary>
+    [Fact]
+    public void A_write_that_meets_damaged_statistics_changes_nothing_and_no_write_continues_without_them()
+    {
+        using var database = new TestDatabase(
+            content: TestDatabase.FileWith([.. _content, "CREATE INDEX statistic ON small(v)", "ANALYZE"])
+        );
+
+        // This removes the statistics from the writer's cache.
+        database.Do($"CREATE TABLE wide AS {Rows(4000)} SELECT zeroblob(3000) FROM c", "CREATE VIRTUAL TABLE f USING fts5(v)");
+        database.Writer.Checkpoint().Should().NotBeNull();
+        database.Do("INSERT INTO other SELECT sum(length(w.rowid)) FROM wide AS w", "DELETE FROM other");
+        FilePages.Replace(database.Path, "statistic1 1", "statistic9 9");
+
+        // With a virtual table, the writer loads the schema again after each change.
+        var write = database.Transaction(TestDatabase.Sql("CREATE TABLE new(v)"), TestDatabase.Sql("INSERT INTO other VALUES (1)"));
+        RequireWrongChecksum(() => database.Execute(write));
+        database.Writer.Rollback();
+        RequireWrongChecksum(() => database.Execute("INSERT INTO other VALUES (2)"));
+        database.Writer.Rollback();
+        RequireWrongChecksum(() => database.Execute("INSERT INTO other VALUES (3)"));
+
+        using var plain = PlainSqlite.Open(database.Path, SqliteOpenMode.ReadOnly, isForeign: true);
+        PlainSqlite.Texts(plain, "SELECT v || '' FROM other").Should().BeEmpty();
+    }
+
+    [Fact]
+    public void A_statement_does_not_commit_by_itself_after_damaged_statistics_have_ended_its_transaction()
+    {
+        File.WriteAllBytes(FilePath, TestDatabase.FileWith([.. _content, "CREATE INDEX statistic ON small(v)", "ANALYZE"]));
+        using var connection = Connection.OpenWriter(FilePath);
+        connection.RunInternal("BEGIN IMMEDIATE");
+        connection.ForgetSchema();
+        connection.RunInternal("PRAGMA shrink_memory");
+        FilePages.Replace(FilePath, "statistic1 1", "statistic9 9");
+
+        var error = Record.Exception(() => connection.RunInternal("DELETE FROM other"));
+
+        using var plain = PlainSqlite.Open(FilePath, SqliteOpenMode.ReadOnly, isForeign: true);
+        PlainSqlite.Texts(plain, "SELECT v FROM other").Should().Equal("another table");
+        error.Should().BeOfType<StorageFailedException>().Which.IsOfChecksum.Should().BeTrue();
+    }
+
     [Fact]
     public void No_byte_of_a_file_can_change_unnoticed()
     {
