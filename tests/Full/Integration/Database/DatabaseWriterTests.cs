@@ -3,7 +3,9 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Database.Writes;
 using DistDb.Tests.Support;
 using DistDb.Tests.Support.Sql;
@@ -333,12 +335,12 @@ public sealed class DatabaseWriterTests : IDisposable
     }
 
     [Fact]
-    public async Task Failed_opening_closes_the_file()
+    public void Failed_opening_closes_the_file()
     {
         _database.Writer.Checkpoint().Should().NotBeNull();
         var path = _database.Path + ".altered";
         File.Copy(_database.Path, path);
-        await SqliteProgram.RunAsync(path, "ALTER TABLE _distdb_state RENAME COLUMN time_ms TO other");
+        FilePages.ChangeWithChecksums(path, "ALTER TABLE _distdb_state RENAME COLUMN time_ms TO other");
         var open = () => DatabaseWriter.Open(path, new());
         open.Should().Throw<StorageFailedException>().WithMessage("*time_ms*");
         OpenFiles.CountWithPrefix(path).Should().Be(0);
@@ -389,18 +391,24 @@ public sealed class DatabaseWriterTests : IDisposable
         StepOutcome Step(string sql) => writer.Step(transaction, Sql(sql), _all, Timeout.InfiniteTimeSpan);
     }
 
-    [Fact]
-    public async Task Damaged_page_is_a_storage_error_and_not_a_statement_error()
+    [Theory]
+    [InlineData(false, "wrong checksum", CountedVfs.WrongChecksum)]
+    [InlineData(true, "malformed", SqliteErrors.Corrupt)]
+    public async Task Damaged_page_is_a_storage_error_and_not_a_statement_error(bool hasValidChecksum, string reason, int code)
     {
         _database.Do("CREATE TABLE t(a)");
         _database.Execute("INSERT INTO t VALUES (?)", SqlValue.From(new string('x', 100_000)));
         _database.Do("CREATE TABLE u(a)", "INSERT INTO u VALUES (1)");
         var damaged = CopyWithDamaged("u");
+        if (hasValidChecksum)
+        {
+            FileChecksums.Renew(damaged, CancellationToken.None);
+        }
 
         using var writer = DatabaseWriter.Open(damaged, new());
         writer.Begin(_database.NextEntry());
         var execute = () => writer.Execute(_database.Command(Sql("INSERT INTO u VALUES (2)")), 0, _all, Timeout.InfiniteTimeSpan);
-        execute.Should().Throw<StorageFailedException>().WithMessage($"*{damaged}*malformed*").Which.SqliteCode.Should().Be(11);
+        execute.Should().Throw<StorageFailedException>().WithMessage($"*{damaged}*{reason}*").Which.SqliteCode.Should().Be(code);
         var index = writer.AppliedIndex;
         writer.Rollback();
         writer.AppliedIndex.Should().Be(index);
