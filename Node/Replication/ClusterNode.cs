@@ -71,7 +71,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         // Reads
         var guard = new ReadGuard(databases, replica.Repair, health, replica.Damage, Offline.Copies, availability);
         _runningReads = new(Id, statements, runtime);
-        Databases = new(databases, applied, folder.TransferPath);
+        Databases = new(databases, applied, availability, folder.TransferPath);
         Reads = new(Barrier, Position, Offline.Copies, guard, time, meter, _runningReads, Authority);
         Changes = new(Timeouts, options.Writes.ChangesBytesMax, databases, raft, Barrier, Position, guard);
         Recorder = new(options.Writes.RecordsReads, Writes, time, logger);

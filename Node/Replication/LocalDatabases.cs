@@ -1,6 +1,7 @@
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Statements;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication;
@@ -10,7 +11,7 @@ namespace DistDb.Node.Replication;
 /// only the workers may call.
 /// </summary>
 /// <param name="scratchFolder">The folder for temporary files.</param>
-internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied, string scratchFolder)
+internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied, NodeAvailability availability, string scratchFolder)
 {
     /// <summary>All databases that clients can see, sorted by name. Each call copies them; see <see cref="Contains"/>.</summary>
     public IReadOnlyCollection<string> Names => [.. databases.Names.Where(n => !DatabaseName.IsStaging(n))];
@@ -45,6 +46,12 @@ internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied
 
     /// <inheritdoc cref="DatabaseSet.FaultOf"/>
     public string? FaultOf(string database) => databases.FaultOf(database);
+
+    /// <summary>Describes the damaged page of a database; null if it has none, or if another node is about to repair it.</summary>
+    public string? KeptDamageOf(string database) =>
+        availability.HasDamagedPage(database) && (availability.Refusal(database) is null || availability.IsStoppedByBug(database))
+            ? RepairCoordinator.DescribeDamagedPage(database)
+            : null;
 
     /// <inheritdoc cref="IndexAdvisor.Suggest"/>
     public string? SuggestIndex(string sql, IReadOnlyList<SchemaObject> schema) =>

@@ -78,6 +78,10 @@ internal sealed class DatabaseCatalog(
             {
                 databases.Add(new(name, bytes.Value, local.HasForeignKeys(name), $"Its tables cannot be listed: {e.Failure.Detail}", []));
             }
+            catch (RequestRejectedException) when (local.KeptDamageOf(name) is { } damage)
+            {
+                databases.Add(new(name, local.BytesOf(name), local.HasForeignKeys(name), $"Its tables cannot be listed: {damage}", []));
+            }
         }
 
         return new(databases, matching.Count, next, index.Value, topology.Self.Value)

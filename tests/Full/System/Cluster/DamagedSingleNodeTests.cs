@@ -1,0 +1,60 @@
+using System.Text.Json;
+using DistDb.Tests.Support;
+
+namespace DistDb.Tests.System.Cluster;
+
+/// <summary>What the runbook advises if a page has a wrong checksum, and no other node can repair it.</summary>
+public sealed class DamagedSingleNodeTests
+{
+    /// <summary>At its start, the node cannot apply the log to <c>shop</c>. It has nothing to apply to <c>main</c>.</summary>
+    [Theory]
+    [InlineData("shop", "CREATE TABLE", "CREATE table")]
+    [InlineData("main", "CREATE TABLE", "CREATE table")]
+    [InlineData("history_query", "INSERT INTO", "INSERT into")]
+    public async Task A_damaged_database_does_not_hide_the_others(string database, string text, string changed)
+    {
+        await using var cluster = await StartAsync("--timeout", "4s");
+        var node = cluster.Master;
+        await ChangeWhileStoppedAsync(cluster, () => FilePages.Replace(node.PathOf(database), text, changed));
+        (await RunAsync(node, "other", "CREATE TABLE more(v)")).Status.Should().Be(200);
+
+        var answer = await node.GetAsync("/databases");
+
+        answer.Status.Should().Be(200);
+        var listed = answer.Json.GetProperty("databases").EnumerateArray().ToDictionary(d => d.GetProperty("name").GetString()!);
+        listed[database].GetProperty("problem").GetString().Should().Contain("wrong checksum");
+        listed["other"].GetProperty("tables").GetArrayLength().Should().Be(1);
+    }
+
+    private static async Task<ProcessCluster> StartAsync(params string[] options)
+    {
+        var cluster = await ProcessCluster.StartAsync(0, options);
+        foreach (var name in (string[])["shop", "other"])
+        {
+            (await RunAsync(cluster.Master, "main", $"CREATE DATABASE {name}")).Status.Should().Be(200);
+        }
+
+        (await RunAsync(cluster.Master, "shop", "CREATE TABLE t(v)")).Status.Should().Be(200);
+        (await RunAsync(cluster.Master, "shop", "INSERT INTO t VALUES ('tea')")).Status.Should().Be(200);
+        return cluster;
+    }
+
+    private static async Task ChangeWhileStoppedAsync(ProcessCluster cluster, Action change)
+    {
+        (await cluster.Master.StopAsync()).Should().Be(0);
+        change();
+        await cluster.RestartAsync(cluster.Master);
+    }
+
+    private static Task<Answer> RunAsync(ProcessNode node, string database, string query) =>
+        node.PostAsync(
+            JsonSerializer.Serialize(
+                new
+                {
+                    command = "run",
+                    database,
+                    query,
+                }
+            )
+        );
+}
