@@ -1,4 +1,5 @@
 using DistDb.Node.Database.Files;
+using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Statements;
 using Microsoft.Data.Sqlite;
 
@@ -31,8 +32,12 @@ internal static class SqliteSource
                 CopyFiles(source, copy);
             }
 
-            using var connection = PlainSqlite.Open(copy, isForeign: true);
-            PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
+            using (var connection = PlainSqlite.Open(copy, isForeign: true))
+            {
+                PlainSqlite.Run(connection, "PRAGMA journal_mode = DELETE");
+            }
+
+            KeepChecksumOfHeader(source, copy);
             return copy;
         }
         catch (Exception e) when (e is SqliteException or IOException or UnauthorizedAccessException)
@@ -41,6 +46,20 @@ internal static class SqliteSource
                 ? "; stop the program that uses it, and try again"
                 : "";
             throw new ToolException($"{path} cannot be read: {e.Message.TrimEnd('.')}. Nothing was changed{advice}.", ExitCode.Failure);
+        }
+    }
+
+    /// <summary>SQLite has changed the copy's header. In the file of a node, the master would take that for damage.</summary>
+    private static void KeepChecksumOfHeader(string source, string copy)
+    {
+        Span<byte> page = stackalloc byte[PageChecksum.PageBytes];
+        using var from = File.OpenHandle(source, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+        if (RandomAccess.Read(from, page, 0) == page.Length && PageChecksum.IsValid(page, number: 1))
+        {
+            using var to = File.OpenHandle(copy, FileMode.Open, FileAccess.ReadWrite);
+            _ = RandomAccess.Read(to, page, 0);
+            PageChecksum.Store(page, number: 1);
+            RandomAccess.Write(to, page, 0);
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using DistDb.Tests.Support;
+using DistDb.Tools;
 
 namespace DistDb.Tests.System.Cluster;
 
@@ -24,6 +25,32 @@ public sealed class DamagedSingleNodeTests
         var listed = answer.Json.GetProperty("databases").EnumerateArray().ToDictionary(d => d.GetProperty("name").GetString()!);
         listed[database].GetProperty("problem").GetString().Should().Contain("wrong checksum");
         listed["other"].GetProperty("tables").GetArrayLength().Should().Be(1);
+    }
+
+    [Fact]
+    public async Task An_import_of_the_nodes_file_warns_only_if_it_is_damaged()
+    {
+        await using var cluster = await StartAsync();
+        var node = cluster.Master;
+        var (good, bad) = (Path.Combine(cluster.Folder, "good.db"), Path.Combine(cluster.Folder, "bad.db"));
+        await ChangeWhileStoppedAsync(cluster, () =>
+        {
+            File.Copy(node.PathOf("shop"), good);
+            FilePages.Replace(node.PathOf("shop"), "t(v)", "t(w)", page: 1);
+            File.Copy(node.PathOf("shop"), bad);
+        });
+
+        (await ImportAsync("good", good)).Should().NotContain("checksum");
+        (await ImportAsync("shop", bad, "--replace")).Should().Contain("1 of its pages had a wrong checksum");
+
+        (await RunAsync(node, "shop", "SELECT w FROM t")).Rows.Should().Be("""[["tea"]]""");
+
+        async Task<string> ImportAsync(params string[] arguments)
+        {
+            var result = await FakeCluster.RunToolAsync(["import", .. arguments, "--url", $"{node.Address}"]);
+            result.ExitCode.Should().Be(ExitCode.Success, result.Error);
+            return result.Output + result.Error;
+        }
     }
 
     private static async Task<ProcessCluster> StartAsync(params string[] options)
