@@ -53,6 +53,20 @@ public sealed class DamagedSingleNodeTests
         }
     }
 
+    [Fact]
+    public async Task A_damaged_history_can_be_deleted()
+    {
+        await using var cluster = await StartAsync();
+        var (node, history) = (cluster.Master, cluster.Master.PathOf("history_query"));
+        await ChangeWhileStoppedAsync(cluster, () => FilePages.Replace(history, "INSERT INTO", "INSERT into"));
+        (await RunAsync(node, "shop", "DELETE FROM t")).Status.Should().Be(200);
+        await Wait.ForAsync(() => node.Log.Should().Contain("\"history_query\" has a wrong checksum"));
+
+        await ChangeWhileStoppedAsync(cluster, () => File.Delete(history));
+
+        (await node.GetAsync("/history")).Status.Should().Be(200);
+    }
+
     private static async Task<ProcessCluster> StartAsync(params string[] options)
     {
         var cluster = await ProcessCluster.StartAsync(0, options);
