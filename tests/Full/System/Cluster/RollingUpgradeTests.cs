@@ -166,7 +166,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         joiner.Executable = previous;
         joiner.Start();
         await cluster.WaitUntilAsync("the joining node logs the reason", () =>
-            joiner.Log.Contains(IsRolling ? "cannot be downgraded, but node 3 supports only" : "stop all nodes", StringComparison.Ordinal)
+            joiner.Log.Contains("cannot be downgraded, but node 3 supports only", StringComparison.Ordinal)
         );
     }
 
