@@ -13,25 +13,26 @@ public sealed class SqlFeatureTests
     /// <summary>Number of features tested concurrently. Each has its own database and mostly waits for the disk.</summary>
     private const int AtOnce = 8;
 
+    private static readonly List<SqlFeature> _features = [.. SqlFeatures.All.Where(f => f.Module is null)];
+
     [Fact]
     [Trait("Suite", "large")]
     public async Task SQL_features_work_in_a_cluster()
     {
         await using var cluster = await ProcessCluster.StartOnAsync(TestSystem.Mixed, ["--timeout", "50s"]);
         await ShouldAllWorkAsync(cluster);
+        await ShouldBeIdenticalAsync(cluster);
     }
 
-    /// <summary>Node 2 follows a leader of the other release. <c>tests/run.sh upgrade</c> provides the previous one.</summary>
-    [Theory]
+    /// <summary>
+    /// The two releases cannot work together, so node 2 is down while the previous one executes the features, and applies them from the log
+    /// after the upgrade. <c>tests/run.sh upgrade</c> provides the previous release.
+    /// </summary>
+    [Fact]
     [Trait("Suite", "upgrade")]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task SQL_features_have_the_same_effects_in_the_previous_release(bool isLeaderPrevious)
+    public async Task SQL_features_have_the_same_effects_in_the_previous_release()
     {
         var previous = Environment.GetEnvironmentVariable("PREVIOUS_DISTDB") ?? throw Prerequisites.Missing("tests/run.sh upgrade");
-
-        // The previous release forms the cluster, and some nodes are then upgraded. In a new mixed cluster, the protocol would depend on
-        // which node happens to lead first.
         await using var cluster = ProcessCluster.Create(2, _ => ["--timeout", "50s", "--slow-elections"]);
         foreach (var node in cluster.Nodes)
         {
@@ -40,34 +41,35 @@ public sealed class SqlFeatureTests
 
         cluster.StartAll();
         await cluster.WaitUntilReadyAsync();
-        foreach (var node in cluster.Nodes.Where(node => (node.Id < 2) != isLeaderPrevious))
-        {
-            (await node.StopAsync()).Should().Be(0);
-            node.Executable = DistDbProcess.Executable;
-            await cluster.RestartAsync(node);
-        }
-
-        await cluster.WaitUntilReadyAsync();
-        if (await cluster.FindLeaderAsync() == cluster[2])
-        {
-            (await cluster[2].StopAsync()).Should().Be(0);
-            await cluster.FindLeaderAsync();
-            await cluster.RestartAsync(cluster[2]);
-        }
-
-        await ShouldCommitTransactionsAsync(cluster, endsWithSetting: !isLeaderPrevious);
+        (await cluster.Master.ExecAsync("CREATE TABLE t(a UNIQUE, b)")).Status.Should().Be(200);
+        await cluster.ConvergeAsync();
+        (await cluster[2].StopAsync()).Should().Be(0);
+        await cluster.FindLeaderAsync();
+        await ShouldCommitTransactionsAsync(cluster);
         await ShouldAllWorkAsync(cluster);
 
-        (await cluster.FindLeaderAsync()).Id.Should().NotBe(2, "the leader must have the other release than node 2");
+        foreach (var node in cluster.Nodes)
+        {
+            if (node.IsRunning)
+            {
+                (await node.StopAsync()).Should().Be(0);
+            }
+
+            node.Executable = DistDbProcess.Executable;
+        }
+
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+
+        await ShouldBeIdenticalAsync(cluster);
         cluster.Logs.Should().NotContain("differs from the leader's");
+        cluster[2].Log.Should().NotContainAny(["Installed a snapshot", "the copy is installed"], "it must execute the writes itself");
     }
 
     /// <summary>The node of a transaction and its leader compare each result, and the log gets placeholders for failures.</summary>
-    private static async Task ShouldCommitTransactionsAsync(ProcessCluster cluster, bool endsWithSetting)
+    private static async Task ShouldCommitTransactionsAsync(ProcessCluster cluster)
     {
-        (await cluster.Master.ExecAsync("CREATE TABLE t(a UNIQUE, b)")).Status.Should().Be(200);
-        await cluster.ConvergeAsync();
-        foreach (var (node, mode) in cluster.Nodes.SelectMany(_ => (string[])["immediate", "deferred", "concurrent"], (n, m) => (n, m)))
+        foreach (var (node, mode) in Running(cluster).SelectMany(_ => (string[])["immediate", "deferred", "concurrent"], (n, m) => (n, m)))
         {
             var path = $"/transactions/{(await node.PostAsync("/transactions", $$"""{"mode":"{{mode}}"}""")).Json.GetProperty("id")}";
             await RunAsync("INSERT INTO t VALUES (random(), strftime('%f')) RETURNING *", code: null);
@@ -75,7 +77,7 @@ public sealed class SqlFeatureTests
             await RunAsync("INSERT INTO t VALUES (1, 0), (2, 0), (1, 0)", "constraint");
             await RunAsync("INSERT INTO t VALUES (random(), last_insert_rowid() || changes())", code: null);
             await RunAsync("INSERT INTO t VALUES (1, 0), (1, 0)", "constraint");
-            await RunAsync(endsWithSetting ? "PRAGMA defer_foreign_keys = ON" : "SELECT 1", code: null);
+            await RunAsync("SELECT 1", code: null);
             var commit = await node.PostAsync(path, """{"commit":true}""");
             commit.IsOk.Should().BeTrue($"{mode} on node {node.Id} gave {commit.Text}");
 
@@ -87,20 +89,25 @@ public sealed class SqlFeatureTests
         }
     }
 
+    private static List<ProcessNode> Running(ProcessCluster cluster) => [.. cluster.Nodes.Where(node => node.IsRunning)];
+
     private static async Task ShouldAllWorkAsync(ProcessCluster cluster)
     {
-        var features = SqlFeatures.All.Where(f => f.Module is null).ToList();
+        var others = Running(cluster)[1..];
         await Parallel.ForEachAsync(
-            Enumerable.Range(0, features.Count),
+            Enumerable.Range(0, _features.Count),
             new ParallelOptions { MaxDegreeOfParallelism = AtOnce },
-            async (i, _) => await ShouldWorkAsync(cluster, features[i], $"feature{i}", cluster[1 + (i % 2)])
+            async (i, _) => await ShouldWorkAsync(cluster, _features[i], $"feature{i}", others[i % others.Count])
         );
+    }
 
+    private static async Task ShouldBeIdenticalAsync(ProcessCluster cluster)
+    {
         await cluster.ConvergeAsync();
-        for (var i = 0; i < features.Count; i++)
+        for (var i = 0; i < _features.Count; i++)
         {
             var hashes = cluster.Nodes.Select(n => ContentHash.Of(Path.Combine(n.Folder, "databases", $"feature{i}.db"))).ToList();
-            hashes.Should().AllBe(hashes[0], features[i].Name);
+            hashes.Should().AllBe(hashes[0], _features[i].Name);
         }
 
         var verified = await cluster[1].VerifyAsync(repair: false);
@@ -147,7 +154,7 @@ public sealed class SqlFeatureTests
         }
 
         string? rows = null;
-        foreach (var reader in cluster.Nodes)
+        foreach (var reader in Running(cluster))
         {
             var read = await reader.PostAsync(
                 JsonSerializer.Serialize(
