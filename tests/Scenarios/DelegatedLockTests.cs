@@ -193,6 +193,24 @@ public sealed class DelegatedLockTests
         await cluster.UntilAsync(() => cluster.Running.All(n => n.Transactions.Limits.Memory.Taken == 0), "the memory is released");
     }
 
+    [Scenario]
+    public async Task Node_that_no_longer_hears_the_leader_does_not_keep_its_lock_alive()
+    {
+        await using var cluster = await TenantCluster.StartAsync(ScenarioCluster.Options with { Raft = new(), Transactions = new() });
+        using var holder = await BeginAsync(cluster[1], _immediate with { Database = "a" });
+        await RunAsync(holder, "UPDATE t SET n = 7");
+        using var deafness = cluster.Network.Drop(letter => letter.To == 1);
+
+        var write = TenantCluster.WriteAsync(cluster, 2, "a");
+        for (var count = 0; count < 100 && !write.IsCompleted; count++)
+        {
+            await holder.RunAsync(ScenarioCluster.Sql("UPDATE t SET n = 8"), _limit, default);
+            await Task.Delay(TimeSpan.FromMilliseconds(20), cluster.Time);
+        }
+
+        write.IsCompletedSuccessfully.Should().BeTrue("two seconds have passed");
+    }
+
     [ScenarioTheory]
     [InlineData("SELECT 1", false)]
     [InlineData("UPDATE t SET n = 8", false)]

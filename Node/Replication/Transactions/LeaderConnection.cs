@@ -131,7 +131,14 @@ internal sealed class LeaderConnection(
     }
 
     /// <summary>Sends a request that gets no response, once.</summary>
-    public void Tell(NodeId leader, TransactionRequest request) => send(leader, request);
+    public void Tell(NodeId leader, TransactionRequest request)
+    {
+        // A leader that this node no longer hears may still hear it, and would let it keep a write lock that it cannot use.
+        if (!request.IsKeepAlive || Current is not null)
+        {
+            send(leader, request);
+        }
+    }
 
     /// <summary>Processes a response of the leader.</summary>
     public void Answered(TransactionReply reply)
