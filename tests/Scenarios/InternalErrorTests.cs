@@ -80,6 +80,30 @@ public sealed class InternalErrorTests
     }
 
     [Scenario]
+    public async Task A_refused_commit_does_not_keep_the_lock_until_its_time_limit_if_the_refusal_is_lost()
+    {
+        var options = ScenarioCluster.Options with
+        {
+            Raft = new(),
+            Transactions = new() { Idle = TimeSpan.FromSeconds(1) },
+        };
+        await using var cluster = await ScenarioCluster.StartAsync(_ => options);
+        using var bad = await CommitGroupTests.BeginAsync(cluster[1], new() { Mode = TransactionMode.Immediate });
+        (await bad.RunAsync(ScenarioCluster.Sql($"INSERT INTO w(token) VALUES ({Matches})"), _limit, default)).Failure.Should().BeNull();
+        Break(cluster, 0, typeof(RegexpFunction));
+        Task<WriteResult> commit;
+        using (cluster.Network.Drop(letter => letter.To == 1))
+        {
+            commit = bad.CommitAsync(_limit, default);
+            await PauseAsync(cluster);
+
+            (await cluster.InsertAsync(0, "after").WaitAsync(TimeSpan.FromSeconds(3), cluster.Time)).Should().BeOfType<WriteResult.Done>();
+        }
+
+        CodeOf(await commit).Should().Be(FailureCode.Internal);
+    }
+
+    [Scenario]
     public async Task A_bug_in_a_function_reaches_the_caller_of_a_query()
     {
         await using var cluster = await StartAsync();

@@ -250,6 +250,18 @@ internal sealed class LeaderTransactions(
             }
         });
 
+    /// <summary>
+    /// A write, or its repetition, was refused. If it is a commit, the idle limit applies again. Otherwise a transaction whose node does
+    /// not hear of the refusal would keep the write lock until the commit's time limit.
+    /// </summary>
+    public void Refused(WriteCommand write)
+    {
+        if (write.Interactive is { Transaction: var id })
+        {
+            Change(() => _all.GetValueOrDefault(id)?.CommitDeadline = null);
+        }
+    }
+
     /// <summary>A batch has compared the results of a transaction. Statements that waited for it see that batch.</summary>
     /// <param name="commit">The commit from the client's node.</param>
     /// <param name="failure">Why it cannot be committed, or null.</param>

@@ -603,6 +603,7 @@ internal sealed class BatchExecutor(
     /// <summary>Fails a write at once. Its repetitions get the same answer.</summary>
     private void Refuse(QueuedWrite write, Term term, Failure failure)
     {
+        transactions.Refused(write.Command);
         queue.Refuse(write.Command.Id, failure, term);
         send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, term, failure));
     }

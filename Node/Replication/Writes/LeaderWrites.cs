@@ -32,10 +32,16 @@ internal sealed class LeaderWrites(
         {
             var refusals = queue.EnqueueGroup([Receive(write), .. write.Successors.Select(Receive)]);
             scheduler.TransactionChanged(write.Command.Lane, hasWork: false);
+            if (refusals.Exists(refusal => refusal.Id == write.Command.Id))
+            {
+                transactions.Refused(write.Command);
+            }
+
             refusals.ForEach(refusal => send(new(refusal.Id.Node), refusal));
         }
         else if (scheduler.Enqueue(Receive(write)) is { } refusal)
         {
+            transactions.Refused(write.Command);
             send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, write.Term, refusal));
         }
     }
