@@ -300,6 +300,7 @@ internal static class NodeServices
         {
             AwaitsRestore = () => node.Readiness.AwaitsRestore,
             LacksMain = () => node.Timelines.LacksMain,
+            KeptIndexOf = node.KeptIndexOf,
             IsCheckingArchive = () => node.IsCheckingArchive,
             PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null,
         };

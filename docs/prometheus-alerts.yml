@@ -76,6 +76,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Syncs on {{ $labels.instance }} are slow, and so are writes.
+      - alert: DistDbAlarm
+        expr: max by (job, database, reason) (distdb_alarm) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The replicas of {{ $labels.database }} differ, so it refuses writes and strong reads.
+          description: >-
+            {{ $labels.reason }} Run distdb doctor, which advises a node, and then
+            distdb verify --keep NODE --database {{ $labels.database }}.
       - alert: DistDbReplicasDiffer
         expr: distdb_verification_healthy == 0
         for: 5m

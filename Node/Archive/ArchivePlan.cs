@@ -229,6 +229,7 @@ internal sealed class ArchivePlan
             CreateDatabaseOperation create => create.Name,
             DropDatabaseOperation drop => drop.Name,
             LoadDatabaseOperation load => load.Name,
+            RepairOperation repair => repair.Name,
             UseSqliteOperation => All,
             _ => null,
         };

@@ -27,6 +27,9 @@ internal sealed class ArchiveReplay : IDisposable
     private DatabaseOptions _options;
     private long? _droppedAt;
 
+    // The first commit that SQLite has rejected here, until a repair confirms that it has done so on the nodes.
+    private ReplayMismatchException? _rejection;
+
     private ArchiveReplay(
         BackupDescription backup,
         Timeline timeline,
@@ -91,7 +94,7 @@ internal sealed class ArchiveReplay : IDisposable
 
     /// <summary>Applies the next entry, if it affects the database.</summary>
     /// <exception cref="ReplayMismatchException">The entry has a different effect than it had in the cluster.</exception>
-    /// <exception cref="PointInTimeException">A loaded file is incomplete, or an overruled entry cannot be verified.</exception>
+    /// <exception cref="PointInTimeException">A loaded file is incomplete, or the entry cannot be repeated.</exception>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
     public void Apply(ArchivedEntry archived)
     {
@@ -132,7 +135,7 @@ internal sealed class ArchiveReplay : IDisposable
             case DropDatabaseOperation drop when drop.Name == _name && _database is not null:
                 _database.Dispose();
                 _database = null;
-                _droppedAt = context.Index;
+                (_droppedAt, _rejection) = (context.Index, null);
                 DatabaseFile.Delete(_path);
                 EntryCount++;
                 break;
@@ -144,15 +147,28 @@ internal sealed class ArchiveReplay : IDisposable
                 break;
             case LoadDatabaseOperation load when load.Name == _name:
                 Load(load, context);
+                _rejection = null;
                 EntryCount++;
+                break;
+            case RepairOperation { Keeper: not null } keep when keep.Name == _name:
+                // The replay could have produced the result that has lost.
+                throw CannotPass(context.Index, $"an operator has chosen one node's copy of \"{_name}\" there");
+            case RepairOperation { ConfirmsRejection: true } repair when repair.Name == _name && repair.ComparedAt > _rejection?.Entry:
+                _rejection = null;
                 break;
         }
     }
 
     /// <summary>Closes the database, so that its file can be copied.</summary>
     /// <exception cref="PointInTimeException">The database does not exist at this entry.</exception>
+    /// <exception cref="ReplayMismatchException">SQLite has rejected a commit, and no repair has confirmed that.</exception>
     public void End(long index)
     {
+        if (_rejection is not null)
+        {
+            throw _rejection;
+        }
+
         if (_database is null)
         {
             throw new PointInTimeException(
@@ -224,92 +240,56 @@ internal sealed class ArchiveReplay : IDisposable
     /// <summary>Executes an entry's writes in their database.</summary>
     private void Replay(ArchivedEntry archived, WriteBatch batch, EntryContext context, DatabaseWriter writer)
     {
-        if (archived.Overruled is null)
+        if (archived.HadOtherResult)
         {
-            writer.Begin(context);
-            try
-            {
-                ReplayAll();
-            }
-            catch (ReplayMismatchException)
-            {
-                // The followers have done the same before they suspected the leader.
-                writer.Rollback();
-                writer.Begin(context);
-                writer.ResetConnection();
-                ReplayAll();
-            }
-
-            writer.Commit();
-            return;
+            throw CannotPass(context.Index, "the nodes of DistDb 0.6 have chosen another result for it than their leader's");
         }
 
-        var entry = new OverruledEntry(batch);
-        writer.Begin(context);
-        while (!entry.TryCommit(writer, i => writer.Apply(batch.Writes[i], i, collectRows: false), writer.CommitOrDiverge))
+        try
+        {
+            Commit(batch.Writes, resetsConnection: false);
+        }
+        catch (ReplayMismatchException)
+        {
+            try
+            {
+                // The nodes have done the same.
+                Commit(batch.Writes, resetsConnection: true);
+            }
+            catch (ReplayMismatchException e) when (e.Rejection is not null)
+            {
+                // The nodes have left out the writes too, unless they had an extension that is missing here. Only their repair shows that.
+                _rejection ??= e;
+                Commit([], resetsConnection: true);
+            }
+        }
+
+        void Commit(IReadOnlyList<LoggedWrite> writes, bool resetsConnection)
         {
             writer.Rollback();
             writer.Begin(context);
-        }
+            if (resetsConnection)
+            {
+                writer.ResetConnection();
+            }
 
-        if (FindObjection(archived, batch, entry) is { } objection)
-        {
-            throw new PointInTimeException(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"The nodes have overruled their leader in entry {context.Index}, and {objection} Points up to entry "
-                        + $"{context.Index - 1} can be restored, and later ones from a later backup."
-                )
-            );
-        }
-
-        void ReplayAll()
-        {
-            foreach (var (ordinal, write) in batch.Writes.Index())
+            foreach (var (ordinal, write) in writes.Index())
             {
                 writer.Replay(write, ordinal, collectRows: false);
             }
+
+            writer.CommitUnlessRejected();
         }
     }
 
-    /// <summary>The reason why an overruled entry may have had another result on the nodes than here; null if there is none.</summary>
-    private string? FindObjection(ArchivedEntry archived, WriteBatch batch, OverruledEntry entry)
-    {
-        // The digest cannot show that a write has failed for lack of an extension: it covers only the first difference, and a rejected
-        // commit has the same error code. The entry's other writes would be committed although the nodes have dropped them.
-        if (entry.Error is { } error && archived.Extensions != _options.Extensions.Fingerprint)
-        {
-            var advice = archived.Extensions switch
-            {
-                null when _options.Extensions.Fingerprint is "" => "The archive does not tell if they had any; if so, add --extensions.",
-                null => "The archive does not tell which ones they had.",
-                "" => "They had none, so leave out --extensions.",
-                var extensions => $"Add --extensions with their files ({extensions}).",
-            };
-            return $"one of its writes fails here ({error.Detail.TrimEnd('.')}). The nodes may have used other extensions. {advice}";
-        }
-
-        return entry.Difference != archived.Overruled && !HadOutdatedLeader(archived, batch)
-            ? "its result here is not theirs. The backup, the extensions or the SQLite version may not match the cluster's."
-            : null;
-    }
-
-    /// <summary>
-    /// Whether an entry was overruled because the leader's file lacked earlier ones. The nodes have then compared no effects, but the last
-    /// entry of their files. A backup does not tell which one that was, so all are tried.
-    /// </summary>
-    private static bool HadOutdatedLeader(ArchivedEntry archived, WriteBatch batch)
-    {
-        for (var index = archived.Entry.Index.Value - 1; index > batch.Previous; index--)
-        {
-            if (EffectDigest.OfPosition(index) == archived.Overruled)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
+    private static PointInTimeException CannotPass(long index, string reason) =>
+        new(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"Entry {index} cannot be repeated, because {reason}. Points up to entry {index - 1} can be restored, and later ones "
+                    + $"from a later backup."
+            )
+        );
 
     /// <summary>Replaces the database's content by a file, or creates the database from it.</summary>
     private void Load(LoadDatabaseOperation load, EntryContext context)

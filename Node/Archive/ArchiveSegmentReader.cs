@@ -66,8 +66,8 @@ internal sealed class ArchiveSegmentReader : IDisposable
     }
 
     /// <summary>Lists its entries without reading their data, so that damage in some entries hides nothing about the others.</summary>
-    /// <returns>For each entry, the checksum if it is a write, and whether it was overruled. Nothing is verified.</returns>
-    public IEnumerable<(LogIndex Index, long? Write, bool IsOverruled)> List() =>
+    /// <returns>For each entry, the checksum if it is a write, and whether it had another result. Nothing is verified.</returns>
+    public IEnumerable<(LogIndex Index, long? Write, bool HadOtherResult)> List() =>
         PlainSqlite.Read(_connection, "SELECT idx, kind, checksum, overruled IS NOT NULL FROM entries", row =>
             (new LogIndex(row.GetInt64(0)), row.GetInt64(1) == (long)EntryKind.Command ? row.GetInt64(2) : (long?)null, row.GetBoolean(3))
         );
@@ -75,11 +75,8 @@ internal sealed class ArchiveSegmentReader : IDisposable
     /// <summary>Reads and verifies its entries from an index on.</summary>
     public IEnumerable<ArchivedEntry> Read(LogIndex from)
     {
-        // Segments of 0.3 lack this column. They are not damaged, and their entries are refused later with better advice.
-        var hasExtensions = PlainSqlite.Texts(_connection, "SELECT name FROM pragma_table_info('entries')").Contains("extensions");
         using var select = _connection.CreateCommand();
-        select.CommandText =
-            $"SELECT {EntryRow.Columns}, overruled, {(hasExtensions ? "extensions" : "NULL")} FROM entries WHERE idx >= $from ORDER BY idx";
+        select.CommandText = $"SELECT {EntryRow.Columns}, overruled FROM entries WHERE idx >= $from ORDER BY idx";
         select.Parameters.AddWithValue("$from", from.Value);
         using var rows = select.ExecuteReader();
         var next = from;
@@ -90,8 +87,7 @@ internal sealed class ArchiveSegmentReader : IDisposable
                 throw Damaged(_segment, $"entry {next} is corrupted");
             }
 
-            ulong? overruled = rows.IsDBNull(5) ? null : unchecked((ulong)rows.GetInt64(5));
-            var entry = new ArchivedEntry(row.ToEntry(), overruled, Sqlite, rows.IsDBNull(6) ? null : rows.GetString(6));
+            var entry = new ArchivedEntry(row.ToEntry(), Sqlite, HadOtherResult: !rows.IsDBNull(5));
             next = next.Next;
             yield return entry;
         }

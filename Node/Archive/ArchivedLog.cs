@@ -15,8 +15,8 @@ internal sealed class ArchivedLog
     private readonly ArchiveDownloads _downloads;
     private readonly Dictionary<ArchiveSegment, PointInTimeException> _failures = [];
 
-    // The overruled entries in the segments that were searched for them.
-    private readonly Dictionary<LogIndex, ArchivedEntry> _overruled = [];
+    // The entries that had another result, in the segments that were searched for them.
+    private readonly HashSet<LogIndex> _hadOtherResult = [];
 
     private ArchivedLog(IReadOnlyList<TimelinePart> parts, List<ArchiveSegment> pieces, ArchiveDownloads downloads) =>
         (_parts, _pieces, _downloads) = (parts, pieces, downloads);
@@ -127,8 +127,11 @@ internal sealed class ArchivedLog
                     }
 
                     (next, lastWrite) = (next.Next, write ?? lastWrite);
-                    yield return entries.Current is { Overruled: null, Entry.Index: var index }
-                        ? _overruled.GetValueOrDefault(index, entries.Current)
+                    yield return _hadOtherResult.Contains(entries.Current.Entry.Index)
+                        ? entries.Current with
+                        {
+                            HadOtherResult = true,
+                        }
                         : entries.Current;
                 }
             }
@@ -201,9 +204,9 @@ internal sealed class ArchivedLog
         );
 
     /// <summary>
-    /// Lists the writes of a segment that overlaps the one being read, and notes its overruled entries. Only the nodes that have won a vote
-    /// mark its entry. With the loser's backup and segment alone, the entry would have its recorded effect, and the restore would silently
-    /// have data that the cluster has rejected.
+    /// Lists the writes of a segment that overlaps the one being read, and notes its entries that had another result. In DistDb 0.6, only
+    /// the winners of a vote recorded that. With the loser's backup and segment alone, the restore would silently have data that the
+    /// cluster has rejected.
     /// </summary>
     private Dictionary<LogIndex, long?> List(ArchiveSegment piece)
     {
@@ -211,12 +214,12 @@ internal sealed class ArchivedLog
         Try(piece, () =>
         {
             using var reader = new ArchiveSegmentReader(piece, _downloads);
-            foreach (var (index, write, isOverruled) in reader.List().Where(entry => entry.Index <= piece.LastUsed))
+            foreach (var (index, write, hadOtherResult) in reader.List().Where(entry => entry.Index <= piece.LastUsed))
             {
                 writes[index] = write;
-                if (isOverruled)
+                if (hadOtherResult)
                 {
-                    _overruled[index] = reader.Read(index).First();
+                    _hadOtherResult.Add(index);
                 }
             }
 

@@ -23,15 +23,13 @@ internal sealed class EntrySpool(string path) : IDisposable
     /// <param name="names">The names under which it is found.</param>
     public void Add(ArchivedEntry archived, IEnumerable<string> names)
     {
-        var (entry, overruled, sqlite, extensions) = archived;
+        var (entry, sqlite, hadOtherResult) = archived;
         var start = _buffer.BytesWritten;
         _buffer.WriteSigned(entry.Term.Value);
         _buffer.WriteByte((byte)entry.Kind);
         _buffer.WriteBytes(entry.Data.Span);
-        _buffer.WriteBool(overruled is not null);
-        _buffer.WriteUnsigned(overruled ?? 0);
         _buffer.WriteText(sqlite);
-        _buffer.WriteOptionalText(extensions);
+        _buffer.WriteBool(hadOtherResult);
         foreach (var name in names)
         {
             var places = _places.GetValueOrDefault(name) ?? (_places[name] = []);
@@ -63,8 +61,7 @@ internal sealed class EntrySpool(string path) : IDisposable
     private static ArchivedEntry Decode(long index, WireReader reader)
     {
         Entry entry = new(new(index), new(reader.ReadSigned()), (EntryKind)reader.ReadByte(), reader.ReadBytes());
-        var (isOverruled, overruled) = (reader.ReadBool(), reader.ReadUnsigned());
-        return new(entry, isOverruled ? overruled : null, reader.ReadText(), reader.ReadOptionalText());
+        return new(entry, reader.ReadText(), reader.ReadBool());
     }
 
     private void Flush()

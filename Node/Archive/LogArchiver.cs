@@ -13,18 +13,14 @@ namespace DistDb.Node.Archive;
 /// <param name="options">The folder and the interval.</param>
 /// <param name="applied">Returns the last applied entry.</param>
 /// <param name="timeline">Returns the cluster's timeline; null while nothing may be archived (see <see cref="ArchiveCheck"/>).</param>
-/// <param name="overruled">Returns <see cref="ArchivedEntry.Overruled"/> of an applied entry.</param>
 /// <param name="sqliteOf">Returns <see cref="ArchivedEntry.Sqlite"/> of an applied entry.</param>
-/// <param name="extensions">The fingerprint of the SQLite extensions that this process has loaded.</param>
 internal sealed class LogArchiver(
     LogArchiveOptions options,
     NodeId node,
     ILogStore log,
     Func<LogIndex> applied,
     Func<Timeline?> timeline,
-    Func<LogIndex, ulong?> overruled,
     Func<LogIndex, string> sqliteOf,
-    string extensions,
     TimeProvider time
 ) : IDisposable
 {
@@ -35,9 +31,6 @@ internal sealed class LogArchiver(
 
     /// <summary>Interval at which a persistent failure is reported again.</summary>
     private static readonly TimeSpan _failureReportInterval = TimeSpan.FromMinutes(5);
-
-    /// <summary>An earlier process may have applied the entries up to this one, with other extensions.</summary>
-    private readonly LogIndex _lastAtStart = log.LastIndex;
 
     private ArchiveSegmentWriter? _piece;
     private LogIndex _next;
@@ -195,8 +188,7 @@ internal sealed class LogArchiver(
                     _begunAt = time.GetTimestamp();
                 }
 
-                var effect = overruled(entry.Index);
-                _piece.Add(new(entry, effect, sqlite, effect is not null && entry.Index > _lastAtStart ? extensions : null));
+                _piece.Add(new(entry, sqlite));
                 (_next, _lastWrite) = (entry.Index.Next, LastWrite.Of(entry) ?? _lastWrite);
                 if (_piece.Bytes >= options.PieceBytesMax)
                 {

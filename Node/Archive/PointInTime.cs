@@ -272,12 +272,12 @@ internal static class PointInTime
             var other = log.SqliteFingerprints.FirstOrDefault(f => SqliteLibrary.Find(f) is null) is { } fingerprint
                 ? $" The entries were executed by another SQLite version ({fingerprint}), which may be the cause. Try "
                     + "again with the DistDb version that the nodes used."
-                : " The backup does not match the cluster's data, or the nodes disagreed about this entry. Add the "
-                    + "archives of other nodes, or use a later backup. If the nodes had extensions, add --extensions.";
+                : " The backup does not match the cluster's data, or the write is not deterministic. "
+                    + "Use a later backup. If the nodes had extensions, add --extensions.";
             throw new PointInTimeException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"Entry {e.Entry} had a different result than in the cluster: {e.Message}{other} Points up to "
+                    $"Entry {e.Entry} had a different result than in the cluster. {e.Message}{other} Points up to "
                         + $"entry {e.Entry - 1} can be restored."
                 ),
                 e

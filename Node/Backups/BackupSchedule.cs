@@ -76,6 +76,9 @@ internal sealed partial class BackupSchedule(
     /// <inheritdoc cref="Lineage.LacksMain"/>
     public Func<bool> LacksMain { get; init; } = () => false;
 
+    /// <summary>Returns the last entry at which an operator has chosen this node's file of a database; 0 if there is none.</summary>
+    public Func<string, long> KeptIndexOf { get; init; } = _ => 0;
+
     /// <summary>Whether the archive is still being compared with the log. It finds the exact point of a branch, so it goes first.</summary>
     public Func<bool> IsCheckingArchive { get; init; } = () => false;
 
@@ -105,6 +108,9 @@ internal sealed partial class BackupSchedule(
 
     /// <summary>Whether a database is back that the newest list calls lost. No restore could bring it back until the next backup.</summary>
     private bool HasRegainedMain => _gaps is not null && _list.Content!.Databases.Any(one => one.Gap?.IsLost == true) && !LacksMain();
+
+    /// <summary>Whether a database's newest backup precedes an operator's choice, which no point-in-time restore can pass.</summary>
+    private bool LacksKeptFile => _list.Content?.Databases.Any(one => one.Gap is null && one.Position < KeptIndexOf(one.Name)) == true;
 
     /// <summary>Delay before the next attempt after a failure.</summary>
     private TimeSpan RetryInterval => options.Interval < _retryIntervalMax ? options.Interval : _retryIntervalMax;
@@ -170,7 +176,11 @@ internal sealed partial class BackupSchedule(
             _lastFailure = FailureStatus.Resolve(_lastFailure);
             await Task.Delay(left < _readyPollInterval ? left : _readyPollInterval, time, cancellationToken);
             var hasNews =
-                timelines.Current?.Id != _looked.Timeline || !_suspects.IsEmpty || HasRegainedMain || (!_looked.IsCompared && isReady());
+                timelines.Current?.Id != _looked.Timeline
+                || !_suspects.IsEmpty
+                || HasRegainedMain
+                || LacksKeptFile
+                || (!_looked.IsCompared && isReady());
             if (at > time.GetUtcNow() && (hasNews || time.GetElapsedTime(lookedAt) >= _lookInterval))
             {
                 // Never later than planned: while the newest backup is in the future, each look would postpone the next one.
@@ -230,7 +240,11 @@ internal sealed partial class BackupSchedule(
 
         // These backups are due at once. They only need another second for their names.
         var isUrgent =
-            _list.Content?.Databases.Any(store.IsSuspect) == true || !_suspects.IsEmpty || HasRegainedMain || NewestAt <= _signOfLifeDueAt;
+            _list.Content?.Databases.Any(store.IsSuspect) == true
+            || !_suspects.IsEmpty
+            || HasRegainedMain
+            || LacksKeptFile
+            || NewestAt <= _signOfLifeDueAt;
         return isUrgent ? NewestAt - options.Interval + TimeSpan.FromSeconds(1) : NewestAt;
     }
 

@@ -13,7 +13,7 @@ internal sealed record EntryScope(string Lane)
     /// <summary>The scope of an entry that changes how all later ones are executed.</summary>
     public static EntryScope All { get; } = Cluster with { IsExclusive = true };
 
-    /// <summary>The databases that its operation creates, replaces or deletes.</summary>
+    /// <summary>The databases that its operation creates, repairs, replaces or deletes.</summary>
     public IReadOnlyList<string> Others { get; init; } = [];
 
     /// <summary>Whether it needs all lanes.</summary>
@@ -30,6 +30,7 @@ internal sealed record EntryScope(string Lane)
             CreateDatabaseOperation { Name: var name } => databases.Contains(name) ? Cluster : Changing(name),
             DropDatabaseOperation { Name: var name } => databases.Contains(name) ? Changing(name) : Cluster,
             LoadDatabaseOperation load => Cluster with { Others = [load.Name, load.Staging] },
+            RepairOperation { Name: var name } when VerdictOperation.IsOfClients(name) => Cluster with { Others = [name] },
             _ => Cluster,
         };
 

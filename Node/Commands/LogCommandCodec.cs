@@ -49,6 +49,9 @@ namespace DistDb.Node.Commands;
 ///            19 use a protocol version: signed
 ///            20 set the timeline: id: 16 bytes, Branch: optional text, replaced id: 16 bytes, lacks main: bool
 ///            21 load a database and keep its identity: DatabaseOrigin: text, operation 8, 13 or 15
+///            22 raise an alarm: name: text, compared at: signed, since: signed, reason: text
+///            23 repair: name: text, compared at: signed, count, count x node: signed, count, count x mark: 8 bytes,
+///               confirms a rejection: bool, has a keeper: bool, [log id: 8 bytes]
 /// arrival    id: 16 bytes, source: 16 bytes, tokens, count, count x operation 11
 /// tokens     count, count x (operation 5, time: signed)
 /// optional   has value: bool, [text]
@@ -98,6 +101,8 @@ internal static class LogCommandCodec
     private const byte OperationUseProtocol = 19;
     private const byte OperationSetTimeline = 20;
     private const byte OperationLoadWithOrigin = 21;
+    private const byte OperationAlarm = 22;
+    private const byte OperationRepair = 23;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte BatchProtocol = 4;
@@ -369,6 +374,16 @@ internal static class LogCommandCodec
                 writer.WriteTexts(compare.Databases);
                 writer.WriteBool(compare.ChecksIndexes);
                 break;
+            case AlarmOperation alarm:
+                writer.WriteByte(OperationAlarm);
+                writer.WriteText(alarm.Name);
+                writer.WriteSigned(alarm.ComparedAt);
+                writer.WriteSigned(alarm.Since);
+                writer.WriteText(alarm.Reason);
+                break;
+            case RepairOperation repair:
+                WriteRepair(writer, repair);
+                break;
             case CreateDatabaseOperation create:
                 writer.WriteByte(OperationCreateDatabase);
                 writer.WriteText(create.Name);
@@ -542,6 +557,8 @@ internal static class LogCommandCodec
             OperationUseProtocol => new UseProtocolOperation(ReadProtocol(ref reader)),
             OperationSetSchemaPolicy => new SetSchemaPolicyOperation((SchemaPolicy)reader.ReadByte()),
             OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
+            OperationAlarm => new AlarmOperation(reader.ReadText(), reader.ReadSigned(), reader.ReadSigned(), reader.ReadText()),
+            OperationRepair => ReadRepair(ref reader),
             OperationCreateDatabase => new CreateDatabaseOperation(reader.ReadText(), reader.ReadBool(), reader.ReadBool()),
             OperationDropDatabase => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool()),
             OperationDropWithTokens => new DropDatabaseOperation(reader.ReadText(), reader.ReadBool())
@@ -587,6 +604,55 @@ internal static class LogCommandCodec
                 Arrival = form == OperationLoadArrival ? ReadArrival(ref reader) : null,
             }
             : throw new InvalidDataException($"Unknown operation kind {form}; it may have been written by a newer version.");
+
+    private static void WriteRepair(WireWriter writer, RepairOperation repair)
+    {
+        writer.WriteByte(OperationRepair);
+        writer.WriteText(repair.Name);
+        writer.WriteSigned(repair.ComparedAt);
+        writer.WriteUnsigned((ulong)repair.Replaced.Count);
+        foreach (var node in repair.Replaced)
+        {
+            writer.WriteSigned(node);
+        }
+
+        writer.WriteUnsigned((ulong)repair.ClearedMarks.Count);
+        foreach (var mark in repair.ClearedMarks)
+        {
+            writer.WriteFixed64(mark);
+        }
+
+        writer.WriteBool(repair.ConfirmsRejection);
+        writer.WriteBool(repair.Keeper is not null);
+        if (repair.Keeper is { } keeper)
+        {
+            writer.WriteFixed64(keeper);
+        }
+    }
+
+    private static RepairOperation ReadRepair(ref WireReader reader)
+    {
+        var repair = new RepairOperation(reader.ReadText(), reader.ReadSigned());
+        var replaced = new int[reader.ReadCount()];
+        for (var i = 0; i < replaced.Length; i++)
+        {
+            replaced[i] = reader.ReadInt32();
+        }
+
+        var marks = new ulong[reader.ReadCount()];
+        for (var i = 0; i < marks.Length; i++)
+        {
+            marks[i] = reader.ReadFixed64();
+        }
+
+        return repair with
+        {
+            Replaced = replaced,
+            ClearedMarks = marks,
+            ConfirmsRejection = reader.ReadBool(),
+            Keeper = reader.ReadBool() ? reader.ReadFixed64() : null,
+        };
+    }
 
     private static RecordReadsOperation ReadRecordedReads(ref WireReader reader)
     {

@@ -41,21 +41,6 @@ internal static class ProtocolVersion
     /// <summary>Gate: the hash of a write includes the results that are stored for its idempotency key.</summary>
     public const int HashedResults = Release06;
 
-    /// <summary>Gate: nodes that overrule their leader leave out an interactive transaction whose effect has changed.</summary>
-    public const int ChangedTransactionsAreLeftOut = Release06;
-
-    /// <summary>Gate: a vote about an entry can say that its node has no result, or that the write may be non-deterministic.</summary>
-    public const int VoteKinds = Release06;
-
-    /// <summary>Gate: the leader tells a transaction's node how to resume the transaction at the next leader.</summary>
-    public const int ResumedTransactions = Release06;
-
-    /// <summary>Gate: the offer of a snapshot says whether a comparison has confirmed its file, in addition to the file's origin.</summary>
-    public const int ConfirmedOffers = Release06;
-
-    /// <summary>Gate: transactions commit in groups, and nodes that leave one out of an overruled entry leave its successors out.</summary>
-    public const int CommitGroups = Release06;
-
     /// <summary>Gate: the cluster's state contains its timeline, and the origins of databases that were restored or moved.</summary>
     public const int Timelines = Release06;
 

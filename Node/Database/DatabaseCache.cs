@@ -64,6 +64,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// </summary>
     public Lock RenameLock { get; } = new();
 
+    /// <summary>The marks of the files. Opening a file reads its mark, and deleting or moving it forgets that.</summary>
+    public MarkedFiles Marks { get; } = new(folder);
+
     /// <summary>Settings, with the SQLite that the files are opened with.</summary>
     public DatabaseOptions Options { get; private set; } = options;
 
@@ -208,11 +211,13 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         var path = PathOf(name);
         if (!File.Exists(path + "-wal"))
         {
-            return DatabaseFile.ReadPosition(path);
+            var closed = DatabaseFile.ReadPosition(path);
+            return (closed.Index, closed.TimeMs);
         }
 
         using var connection = Connection.OpenReader(path, Options.Library);
-        return ReplicaState.Read(connection);
+        var (index, timeMs, _) = ReplicaState.Read(connection);
+        return (index, timeMs);
     }
 
     /// <summary>Reads the whole file of a small, closed database. That is much cheaper than opening it.</summary>
@@ -257,6 +262,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         var database = BeginChange(name);
         try
         {
+            Marks.Set(name, null);
             if (database is null)
             {
                 DatabaseFile.Delete(PathOf(name));
@@ -328,6 +334,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         {
             EndChange(name, null, null);
         }
+
+        Marks.Set(name, null);
     }
 
     /// <summary>Gives a database a file again after <see cref="Remove"/>. It is opened and checked at its first use.</summary>
@@ -352,11 +360,10 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// repeated, and open snapshots keep the old content. After an error, the database counts as damaged.
     /// </summary>
     /// <param name="closedFile">The new file, without a write-ahead log. It is moved.</param>
-    /// <param name="quarantine">The folder for the old file; null to delete it.</param>
     /// <exception cref="StorageFailedException">The new file cannot be opened.</exception>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
     /// <returns>A lease for its lane.</returns>
-    public DatabaseLease ReplaceAndLease(string name, string closedFile, string? quarantine = null)
+    public DatabaseLease ReplaceAndLease(string name, string closedFile)
     {
         FileReplacement.Commit(PathOf(name), closedFile);
         var old = BeginChange(name);
@@ -366,11 +373,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             old?.CloseForReplacement();
             using (_runtime.Enter(RenameLock))
             {
-                if (quarantine is not null)
-                {
-                    DatabaseFile.MoveTo(PathOf(name), quarantine);
-                }
-
                 FileReplacement.Complete(PathOf(name));
             }
 
@@ -466,8 +468,20 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    private ReplicaDatabase Open(string name, bool isChecked = false) =>
-        ReplicaDatabase.Open(name, PathOf(name), Options, list.HasForeignKeys(name), isChecked);
+    private ReplicaDatabase Open(string name, bool isChecked = false)
+    {
+        var database = ReplicaDatabase.Open(name, PathOf(name), Options, list.HasForeignKeys(name), isChecked);
+        try
+        {
+            Marks.Set(name, database.Writer.Mark);
+            return database;
+        }
+        catch
+        {
+            database.Dispose();
+            throw;
+        }
+    }
 
     private DatabaseLease Lease(string name, Purpose purpose)
     {

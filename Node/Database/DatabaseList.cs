@@ -13,9 +13,9 @@ internal sealed class DatabaseList
     private readonly ConcurrentDictionary<string, long> _positions = [];
     private readonly ConcurrentDictionary<string, long> _synced = [];
 
-    // The entry that has last restored each database in this process. After a restart, a late vote about the content before can still
-    // cause a pause or a needless repair, but no loss.
+    // The entries that have last restored and repaired each database since the list was read.
     private readonly ConcurrentDictionary<string, long> _restored = [];
+    private readonly ConcurrentDictionary<string, long> _repaired = [];
     private long _resetAt;
     private volatile ImmutableDictionary<string, long> _created = [];
     private volatile ImmutableSortedSet<string> _names = [];
@@ -49,6 +49,13 @@ internal sealed class DatabaseList
     public bool MayBeReplacedAfter(string name, long index) =>
         IsReplacedAfter(name, index) || (PositionOf(name) > index && Interlocked.Read(ref _resetAt) > index);
 
+    /// <inheritdoc cref="DatabaseSet.IsSettledAfter"/>
+    public bool IsSettledAfter(string name, long index) =>
+        !HasFile(name) || MayBeReplacedAfter(name, index) || _repaired.GetValueOrDefault(name) > index;
+
+    /// <summary>Notes that an entry has repaired a database.</summary>
+    public void SetRepaired(string name, long index) => _repaired[name] = index;
+
     /// <summary>Notes that an entry has restored a database.</summary>
     public void SetRestored(string name, long index) => _restored[name] = index;
 
@@ -81,6 +88,7 @@ internal sealed class DatabaseList
         _positions.Clear();
         _synced.Clear();
         _restored.Clear();
+        _repaired.Clear();
         ImmutableInterlocked.Update(ref _missing, all => all.Clear());
         _created = databases.Where(d => !d.IsDropped).ToImmutableDictionary(d => d.Name, d => d.Created);
         _names = [.. databases.Where(d => !d.IsDropped).Select(d => d.Name)];
@@ -108,6 +116,7 @@ internal sealed class DatabaseList
         _positions.TryRemove(name, out _);
         _synced.TryRemove(name, out _);
         _restored.TryRemove(name, out _);
+        _repaired.TryRemove(name, out _);
         SetMissing(name, null);
         _withoutForeignKeys = _withoutForeignKeys.Remove(name);
     }

@@ -85,6 +85,9 @@ internal sealed class DatabaseSet : IDisposable
     /// <inheritdoc cref="MissingDatabases"/>
     public MissingDatabases Missing { get; }
 
+    /// <inheritdoc cref="MarkedFiles"/>
+    public MarkedFiles Marks => _databases.Marks;
+
     /// <summary>The cluster's state.</summary>
     public ClusterState Cluster => _databases.Cluster.Cluster!;
 
@@ -140,8 +143,7 @@ internal sealed class DatabaseSet : IDisposable
     public long? CreationOf(string name) => _list.CreationOf(name);
 
     /// <summary>
-    /// Whether a database was created or restored after an entry. Votes and verdicts about that entry are then about other content. Thread
-    /// safe.
+    /// Whether a database was created or restored after an entry. A comparison at that entry is then about other content. Thread safe.
     /// </summary>
     public bool IsReplacedAfter(string name, long index) => _list.IsReplacedAfter(name, index);
 
@@ -152,6 +154,12 @@ internal sealed class DatabaseSet : IDisposable
     /// <param name="name">The database.</param>
     /// <param name="index">An entry that this node has applied.</param>
     public bool MayBeReplacedAfter(string name, long index) => _list.MayBeReplacedAfter(name, index);
+
+    /// <summary>
+    /// Whether a file may have been dropped, restored or repaired after an entry. What was found at that entry is then out of date. Thread
+    /// safe.
+    /// </summary>
+    public bool IsSettledAfter(string name, long index) => _list.IsSettledAfter(name, index);
 
     /// <summary>
     /// Whether a file that existed at an entry was certainly dropped since. False if this node is only too far behind to have it. Thread
@@ -248,8 +256,23 @@ internal sealed class DatabaseSet : IDisposable
 
         (OpenedIndex, _clusterOpenedAt) = (survey.Index, PositionOf(DatabaseName.Cluster));
         Interlocked.Exchange(ref _lastTimeMs, survey.TimeMs);
+        Marks.Load(ReadMark);
         Missing.EndExpecting();
         return survey.IsHistoryRenewed;
+
+        bool ReadMark(string name)
+        {
+            try
+            {
+                using var lease = Names.Contains(name) && !Missing.Contains(name) ? _databases.LeaseBriefly(name) : null;
+                return lease is not null;
+            }
+            catch (StorageFailedException e) when (e.IsDamage)
+            {
+                OnDamage(name, e);
+                return false;
+            }
+        }
 
         void OnDamage(string name, StorageFailedException error)
         {
@@ -327,6 +350,11 @@ internal sealed class DatabaseSet : IDisposable
         {
             LoadDatabaseOperation load => _loader.FindRefusal(load),
             UseSqliteOperation use => _sqlite.FindRefusal(use),
+            VerdictOperation verdict when IsOutOfDate(verdict) => new(
+                FailureCode.Conflict,
+                $"The database \"{verdict.Name}\" was dropped, restored, repaired or found to differ again after its comparison. "
+                    + "Nothing was changed; compare it again."
+            ),
             _ => null,
         };
         return refusal is null ? entry.Writer.Execute(command, ordinal, rights, limit) : new WriteOutcome.Failed(refusal);
@@ -368,22 +396,49 @@ internal sealed class DatabaseSet : IDisposable
         }
     }
 
-    /// <summary>Records on disk that a majority saw another effect of an entry than its leader. The cluster has no open entry.</summary>
-    /// <param name="index">The entry, which may belong to any file.</param>
-    /// <param name="effect">The majority's effect, as in <see cref="ReplayMismatchException"/>.</param>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void RecordOverruled(long index, ulong effect)
+    /// <summary>
+    /// Applies a repair to a database, before its entry is committed in the cluster's file. The repair counts as an entry of the database,
+    /// so a node that misses it finds its file outdated, and every usable copy includes it. It is on disk when this returns.
+    /// </summary>
+    /// <param name="replacement">Why this node must replace its file, as a sentence; null if it keeps it.</param>
+    /// <inheritdoc cref="DatabaseWriter.Commit" path="/exception"/>
+    public void Repair(RepairOperation repair, EntryContext entry, string? replacement)
     {
-        _databases.Cluster.CommitWithoutEntry(() => Cluster.SetOverruled(index, effect));
-        DatabaseFile.FlushLog(ClusterPath);
-    }
+        var name = repair.Name;
+        if (replacement is not null && PositionOf(name) < entry.Index)
+        {
+            Missing.SetAside(name, replacement);
+        }
 
-    /// <summary>Records on disk that the recorded effect of an entry has won a tie. The cluster has no open entry.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void RecordUpheld(long index)
-    {
-        _databases.Cluster.CommitWithoutEntry(() => Cluster.SetUpheld(index));
-        DatabaseFile.FlushLog(ClusterPath);
+        if (Begin(name, entry) is not { } transaction)
+        {
+            return;
+        }
+
+        try
+        {
+            var writer = transaction.Writer;
+            if (repair.Keeper is not null)
+            {
+                // Subscribers may have received changes that the chosen file does not have.
+                writer.ReplaceChanges();
+            }
+
+            if (repair.Keeper is not null || (writer.Mark is { } mark && repair.ClearedMarks.Contains(mark.Id)))
+            {
+                writer.NextMark = null;
+            }
+
+            CommitFile(transaction);
+            transaction.End();
+        }
+        finally
+        {
+            transaction.Rollback();
+        }
+
+        DatabaseFile.FlushLog(PathOf(name));
+        ChangeNotifier.Notify(name);
     }
 
     /// <summary>Commits an entry, and creates, replaces or deletes the files that its operation names. Readers see it at once.</summary>
@@ -415,6 +470,10 @@ internal sealed class DatabaseSet : IDisposable
                 _list.SetRestored(load.Name, context.Index);
                 DeleteFile(load.Staging, context);
                 ChangeNotifier.Notify(load.Name);
+                break;
+            case RepairOperation repair:
+                CommitFile(entry);
+                _list.SetRepaired(repair.Name, context.Index);
                 break;
             case MoveOperation move:
                 CommitFile(entry);
@@ -693,9 +752,29 @@ internal sealed class DatabaseSet : IDisposable
     private void CommitFile(EntryTransaction entry)
     {
         _snapshots.Preserve(entry.Name, entry.Context.Index, entry.Context.TimeMs);
-        entry.CommitFile();
-        _list.Advance(entry.Name, entry.Context.Index);
+
+        // The mark is known before the commit, so that no strong read can return the rows that it is about.
+        Marks.Set(entry.Name, entry.Writer.NextMark ?? entry.Writer.Mark);
+        try
+        {
+            entry.CommitFile();
+            _list.Advance(entry.Name, entry.Context.Index);
+        }
+        finally
+        {
+            Marks.Set(entry.Name, entry.Writer.Mark);
+        }
     }
+
+    /// <summary>
+    /// A late repair could take away the file that an operator has just chosen, or end an alarm whose cause its comparison has not seen.
+    /// </summary>
+    private bool IsOutOfDate(VerdictOperation verdict) =>
+        IsSettledAfter(verdict.Name, verdict.ComparedAt)
+        || (
+            verdict is RepairOperation { Keeper: null }
+            && Cluster.Alarms.Committed.GetValueOrDefault(verdict.Name)?.Index > verdict.ComparedAt
+        );
 
     /// <summary>
     /// This precedes the cluster's commit. If a crash loses that, all later entries of the database are applied again too.
@@ -724,7 +803,7 @@ internal sealed class DatabaseSet : IDisposable
             return;
         }
 
-        if (Missing.Contains(load.Staging) || (target is null && !load.IsOfLost))
+        if (Missing.Contains(load.Staging) || Marks.Of(load.Staging) is not null || (target is null && !load.IsOfLost))
         {
             Missing.SetAside(
                 name,

@@ -24,7 +24,8 @@ internal static class InternalSchema
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
-        // The position in the log, stored in the same transaction as the content. "pin" is written before each write; see WriteSavepoint.
+        // The position in the log, stored in the same transaction as the content. "pin" has the FileMark or 0, and is written before
+        // each write; see WriteSavepoint.
         """
             CREATE TABLE IF NOT EXISTS _distdb_state(
                 id INTEGER PRIMARY KEY CHECK (id = 1),

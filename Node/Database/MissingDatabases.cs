@@ -99,8 +99,8 @@ internal sealed class MissingDatabases(
     }
 
     /// <summary>
-    /// Whether <see cref="InstallCurrent"/> may be used: the database is outdated, and its copy is at its last entry. Never for
-    /// <c>main</c>, which is opened at once, so that its lock keeps other programs out.
+    /// Whether <see cref="InstallCurrent"/> may be used: the database is outdated, and its copy is unmarked and at its last
+    /// entry. Never for <c>main</c>, which is opened at once, so that its lock keeps other programs out.
     /// </summary>
     /// <param name="timeMs">The time of the copy's last entry, in milliseconds since 1970 UTC.</param>
     public bool IsCurrent(string name, string closedFile, out long timeMs)
@@ -113,8 +113,8 @@ internal sealed class MissingDatabases(
 
         try
         {
-            (var index, timeMs) = DatabaseFile.ReadPosition(closedFile);
-            return index == list.PositionOf(name) && index >= list.CreationOf(name);
+            (var index, timeMs, var isMarked) = DatabaseFile.ReadPosition(closedFile);
+            return index == list.PositionOf(name) && index >= list.CreationOf(name) && !isMarked;
         }
         catch (StorageFailedException)
         {
@@ -167,37 +167,6 @@ internal sealed class MissingDatabases(
                 drafts.Delete(name);
             }
         }
-    }
-
-    /// <summary>Whether a copy has all entries that a database's present file has, so that <see cref="Replace"/> may be used.</summary>
-    public bool MayReplace(string name, string closedFile)
-    {
-        try
-        {
-            return list.HasFile(name) && !Contains(name) && DatabaseFile.ReadPosition(closedFile).Index >= list.PositionOf(name);
-        }
-        catch (StorageFailedException)
-        {
-            // The next copy may be readable.
-            return false;
-        }
-    }
-
-    /// <summary>
-    /// Exchanges a database's file for a copy, without making the database missing in between: a crash leaves one of the two.
-    /// </summary>
-    /// <param name="name">The database.</param>
-    /// <param name="closedFile">The copy. It is moved.</param>
-    /// <param name="quarantine">The folder for the old file.</param>
-    /// <exception cref="StorageFailedException">The copy is damaged, or the storage failed.</exception>
-    public void Replace(string name, string closedFile, string quarantine)
-    {
-        snapshots.Lose(name);
-        drafts.Delete(name);
-        using var lease = databases.ReplaceAndLease(name, closedFile, quarantine);
-        noteTime(lease.Writer.AppliedTimeMs);
-        list.SetPosition(name, lease.AppliedIndex);
-        list.SetSynced(name, lease.AppliedIndex);
     }
 
     /// <summary>Lets clients use a database that was installed or restored, or forgets a dropped one. Deletes its outdated file.</summary>

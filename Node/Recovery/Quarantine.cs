@@ -2,6 +2,7 @@ using System.Globalization;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
+using DistDb.Node.Replication;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Storage;
 
@@ -108,7 +109,7 @@ internal static class Quarantine
             .EnumerateFiles(folder.Path, Path.GetFileName(folder.RaftLogPath) + "*")
             .Concat(Directory.EnumerateFiles(folder.Path, DatabaseQuarantine.MarkerName))
             .Concat(Directory.EnumerateFiles(folder.Path, CopyRecords.FileName))
-            .Concat(Directory.EnumerateFiles(folder.Path, DifferenceRecords.FileName))
+            .Concat(Directory.EnumerateFiles(folder.Path, ChecksumUpgrade.DifferencesName))
             .Concat(
                 FoldersWithin.SelectMany(f => Directory.EnumerateFiles(Path.Combine(folder.Path, f), "*", SearchOption.AllDirectories))
             );

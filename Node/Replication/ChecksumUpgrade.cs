@@ -14,6 +14,9 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
     /// <summary>A file that exists while some databases may lack checksums. It saves later starts from reading all headers.</summary>
     public const string MarkerName = "adding-checksums";
 
+    /// <summary>The file in which DistDb 0.6 listed the databases that were known to differ.</summary>
+    public const string DifferencesName = "differences";
+
     private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>Rewrites the databases that need it. They must be closed.</summary>
@@ -24,6 +27,8 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
         var marker = Path.Combine(folder.Path, MarkerName);
         if (log.Format < LogHeader.ChecksumFormat)
         {
+            RequireNoDifferences();
+
             // The format must change before any database does, so that DistDb 0.6 refuses this folder.
             DurableFile.Write(marker, "");
             log.RaiseFormat(LogHeader.ChecksumFormat);
@@ -32,6 +37,20 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
         if (File.Exists(marker) && TryAddToAll())
         {
             File.Delete(marker);
+        }
+    }
+
+    /// <summary>A file that DistDb 0.6 knew to differ has no mark, so this version would trust it.</summary>
+    private void RequireNoDifferences()
+    {
+        var path = Path.Combine(folder.Path, DifferencesName);
+        if (File.Exists(path) && File.ReadLines(path).FirstOrDefault()?.Split(' ') is [{ Length: > 0 } name, ..])
+        {
+            throw new IOException(
+                $"DistDb 0.6 has found that the replicas of the database \"{name}\" differ, and has not settled that. Nothing was changed. "
+                    + "Start all nodes with 0.6 again, and choose a copy with distdb verify --keep, or restore or drop the database. If "
+                    + "other nodes have already been upgraded, start this one once with --rebuild instead."
+            );
         }
     }
 

@@ -100,7 +100,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         // Administration and maintenance
         _catchUp = new(Timeouts, Barrier, raft, health, availability, logger);
         Tokens = new(time, cluster, applied, _catchUp, Writes, raft, health, availability, logger);
-        Verifications = new(Timeouts, databases, Position, health, raft, replica.Verifier, replica.Divergences, availability);
+        Verifications = new(replica.Log.LogId, databases, replica.Directory, health, replica.Verifier, availability);
         var trial = new SqliteTrial(folder, databases, replica.Pinner, runtime);
         _sqlite = new(
             options.SqliteLibraries,
@@ -135,7 +135,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             Writes,
             _sqlite,
             availability,
-            name => replica.Holdings.MayBeAtPeer(name) || replica.Divergences.IsAppliedByPeer(name),
+            replica.Holdings.MayBeAtPeer,
             runtime,
             logger
         );
@@ -204,6 +204,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     /// <inheritdoc cref="LogArchiving.IsChecking"/>
     public bool IsCheckingArchive => _replica.Archiver?.IsChecking == true;
+
+    /// <inheritdoc cref="RepairCoordinator.KeptIndexOf"/>
+    public Func<string, long> KeptIndexOf => _replica.Repair.KeptIndexOf;
 
     public ReadBarrier Barrier => _replica.Barrier;
 

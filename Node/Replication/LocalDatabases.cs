@@ -49,7 +49,7 @@ internal sealed class LocalDatabases(DatabaseSet databases, AppliedState applied
 
     /// <summary>Describes the damaged page of a database; null if it has none, or if another node is about to repair it.</summary>
     public string? KeptDamageOf(string database) =>
-        availability.HasDamagedPage(database) && (availability.Refusal(database) is null || availability.IsStoppedByBug(database))
+        availability.HasDamagedPage(database) && (availability.Refusal(database) is null || availability.IsStopped(database))
             ? RepairCoordinator.DescribeDamagedPage(database)
             : null;
 

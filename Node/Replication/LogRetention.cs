@@ -57,7 +57,7 @@ internal sealed partial class LogRetention(
             var tailBytes = TailBytes;
             var graceBytes = LogOptions.KeptTails * tailBytes;
             var hasGrace = log.EntryBytes <= graceBytes;
-            var dispensable = holdings.FindDispensable(trustsCopies: !hasGrace);
+            var dispensable = holdings.FindDispensable();
             LogIndex?[] limits =
             [
                 _checkpoint,

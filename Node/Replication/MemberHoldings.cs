@@ -17,19 +17,13 @@ internal sealed class MemberHoldings(
     DatabaseSet databases,
     MemberDirectory directory,
     PeerReports reports,
-    CopyRecords copies,
     HealthMonitor health
 )
 {
     /// <summary>What this node has.</summary>
     /// <remarks>A snapshot makes databases missing before it advances the log, so the indexes must be read first.</remarks>
     public Holdings Own =>
-        new(
-            raft.CommitIndex,
-            log.LastIndex,
-            databases.IsOpen && HasLogOfVoter ? databases.Missing.All.Count : int.MaxValue,
-            copies.HasUnconfirmed || health.Contested.Count > 0
-        );
+        new(raft.CommitIndex, log.LastIndex, databases.IsOpen && HasLogOfVoter ? databases.Missing.All.Count : int.MaxValue);
 
     private bool IsVoter => directory.Membership.IsVoter(directory.Self);
 
@@ -38,7 +32,7 @@ internal sealed class MemberHoldings(
     /// last report, and may be restarted as an ordinary node. It must not become a voter yet: as the leader, it would make others give up
     /// their files.
     /// </summary>
-    private bool HasLogOfVoter => IsVoter || (!isReadReplica && log.BaseIndex <= FindDispensableByVoters(trustsCopies: true));
+    private bool HasLogOfVoter => IsVoter || (!isReadReplica && log.BaseIndex <= FindDispensableByVoters());
 
     /// <summary>Whether this node has missed changes of a database that it can expect to get from a peer.</summary>
     public bool AwaitsCopies =>
@@ -53,11 +47,9 @@ internal sealed class MemberHoldings(
     /// a voter that seems too far behind to use this log, because it may have come further since its last report.
     /// </summary>
     /// <param name="voters">What each voter has at least; null if that is unknown.</param>
-    /// <param name="trustsCopies">Whether unconfirmed copies count. A voter that gives up its file cannot expose a bad one.</param>
-    public static LogIndex FindDispensable(IReadOnlyList<Holdings?> voters, bool trustsCopies = true)
+    public static LogIndex FindDispensable(IReadOnlyList<Holdings?> voters)
     {
-        bool IsComplete(Holdings? voter) => voter is { MissingCount: 0 } has && (trustsCopies || !has.HasUnconfirmed);
-        var ofMajority = Quorum.Reached([.. voters.Select(voter => IsComplete(voter) ? voter!.Value.Committed.Value : 0)]);
+        var ofMajority = Quorum.Reached([.. voters.Select(voter => voter is { MissingCount: 0 } has ? has.Committed.Value : 0)]);
         return new(Math.Max(ofMajority, voters.Min(voter => voter?.Committed.Value ?? 0)));
     }
 
@@ -65,7 +57,7 @@ internal sealed class MemberHoldings(
     /// The same for the current voters; null on a read replica, which never leads, and may not reach a majority. A learner counts as a
     /// voter, because it will be one.
     /// </summary>
-    public LogIndex? FindDispensable(bool trustsCopies) => isReadReplica ? null : FindDispensableByVoters(trustsCopies);
+    public LogIndex? FindDispensable() => isReadReplica ? null : FindDispensableByVoters();
 
     /// <summary>
     /// The entry after which a peer's log must begin when it installs a snapshot from this node. To skip an entry is to delete it, so the
@@ -82,7 +74,7 @@ internal sealed class MemberHoldings(
         }
 
         // After a start, this node has no reports yet. But what a voter has deleted was dispensable.
-        var (dispensable, deleted) = (FindDispensableByVoters(trustsCopies: true), log.BaseIndex);
+        var (dispensable, deleted) = (FindDispensableByVoters(), log.BaseIndex);
         return !IsVoter && deleted > dispensable ? null : LogIndex.Min(index, LogIndex.Max(dispensable, deleted));
     }
 
@@ -94,8 +86,8 @@ internal sealed class MemberHoldings(
             (directory.Membership.IsVoter(peer) || reports.IsTrusted(peer, database)) && !reports.ReportsLossOf(peer, database)
         );
 
-    private LogIndex FindDispensableByVoters(bool trustsCopies) =>
+    private LogIndex FindDispensableByVoters() =>
         directory.Membership.Voters.Select(voter => voter == directory.Self ? Own : reports.HoldingsOf(voter)).ToList() is [_, ..] voters
-            ? FindDispensable(voters, trustsCopies)
+            ? FindDispensable(voters)
             : LogIndex.Zero;
 }

@@ -2,6 +2,7 @@ using DistDb.Node.Commands;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
 
 namespace DistDb.Node.Replication;
 
@@ -11,7 +12,7 @@ internal sealed class NodeAvailability(
     OwnMembership membership,
     HealthMonitor health,
     bool startsFromBackup,
-    Func<ClusterPhase> phase
+    Func<WriteRules> rules
 ) : IAvailability
 {
     /// <summary>The error while <see cref="IsStopping"/>.</summary>
@@ -22,7 +23,7 @@ internal sealed class NodeAvailability(
         new(FailureCode.NotReady, "This node does not have the cluster's data yet (--restore-from). Nothing was done; try again later.");
 
     /// <summary>Whether the cluster has not restored its backup yet, or this node expects that and does not know the cluster yet.</summary>
-    public bool AwaitsRestore => (phase(), startsFromBackup) is (ClusterPhase.Restoring, _) or (ClusterPhase.Unformed, true);
+    public bool AwaitsRestore => (rules().Phase, startsFromBackup) is (ClusterPhase.Restoring, _) or (ClusterPhase.Unformed, true);
 
     /// <inheritdoc cref="OwnMembership.IsMember"/>
     public bool IsMember => membership.IsMember;
@@ -41,11 +42,17 @@ internal sealed class NodeAvailability(
 
     public CancellationToken Stopped => state.Stopping;
 
-    /// <inheritdoc cref="FileHealth.IsStoppedByBug"/>
-    public bool IsStoppedByBug(string database) => health.Of(database).IsStoppedByBug;
+    /// <inheritdoc cref="FileHealth.IsStopped"/>
+    public bool IsStopped(string database) => health.Of(database).IsStopped;
+
+    public bool HasAlarm(string database) => rules().Alarms.ContainsKey(database);
 
     /// <inheritdoc cref="FileHealth.HasDamagedPage"/>
     public bool HasDamagedPage(string database) => health.Of(database).HasDamagedPage;
+
+    /// <summary>Whether a peer may copy a file. Only an alarm allows that for a marked one (ADR 9).</summary>
+    public bool MayBeCopied(string name) =>
+        health.CanRead(name) && health.Of(name) is { HasDamagedPage: false } file && (file.Mark is null || HasAlarm(name));
 
     public Failure? Refusal(string? database) =>
         !health.CanServe(database) ? Unavailable(database)
@@ -62,12 +69,15 @@ internal sealed class NodeAvailability(
     {
         var name = health.FindFailing(database, file => file.CanServe) ?? database ?? DatabaseName.Cluster;
         var data = name == DatabaseName.Cluster ? "the data" : $"the database \"{name}\"";
+        if (health.Of(name).CanRead && rules().Alarms.ContainsKey(name))
+        {
+            return Alarm.RefusalOf(name);
+        }
+
         var cause = health.Of(name) switch
         {
-            { Reason: null, Divergence: { IsOfBug: true } bug } => bug.Reason,
-            { Reason: null, Divergence: { } divergence } =>
-                $"This node and others disagree about log entry {divergence.Index} of {data}, and the voters have not decided yet.",
-            { IsOutdated: true, Reason: var reason } => reason,
+            { CanRead: true, Mark: not null } => $"This node's copy of {data} differs from the leader's, and waits for a comparison.",
+            { State: ContentState.Outdated or ContentState.Stopped, Reason: var reason } => reason,
             _ => $"This node's copy of {data} is being replaced with a copy from another node.",
         };
         return new(FailureCode.Repairing, $"{cause} Nothing was done; use another node, or try again in a moment.");

@@ -39,7 +39,7 @@ internal sealed class PeerIntroduction(
             Version = BuildVersion.Current,
             ClusterProtocol = applied.Rules.Protocol,
             PostponesUpgrade = options.Maintenance.PostponesUpgrade,
-            IsTrusted = health.IsTrusted(null),
+            IsTrusted = health.CanRead(null),
             Incarnation = incarnation,
             ClockMs = time.GetUtcNow().ToUnixTimeMilliseconds(),
         };

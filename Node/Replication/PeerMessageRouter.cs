@@ -22,11 +22,9 @@ internal sealed partial class PeerMessageRouter(
     SnapshotSender sender,
     MembershipRequests members,
     ReplicaVerifier verifier,
-    DivergenceResolver resolver,
     CopyRequests requests,
     PeerReports reports,
     EntryClock clock,
-    TimeProvider time,
     ILogger logger
 )
 {
@@ -76,9 +74,6 @@ internal sealed partial class PeerMessageRouter(
                 break;
             case VerificationMessage verification:
                 verifier.Receive(from, verification);
-                break;
-            case ReplayVote vote:
-                resolver.Receive(from, vote, time.GetTickMs());
                 break;
             case NodeReport report:
                 reports.Receive(from, report);

@@ -31,7 +31,6 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     private readonly SnapshotSender _sender;
     private readonly LogRetention _retention;
     private readonly LeaderHandover _handover;
-    private readonly DifferenceRecords _differences;
     private readonly DiskProbe _probe;
     private readonly MembershipManager _memberManager;
     private readonly MembershipRequests _memberRequests;
@@ -80,7 +79,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Databases.Missing.NextQuarantine = () => DatabaseQuarantine.NextFolder(folder, time.GetUtcNow());
             var errors = new InternalErrors(Databases, logger);
             Databases.SurvivesInMain = errors.SurvivesInMain;
-            Copies = new(folder, Log.LogId, runtime);
+            Copies = new(folder, runtime);
             var clusterHealth = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
             Health = new(runtime);
 
@@ -96,7 +95,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Authority = new(Applied, Databases, time);
             Topology = new(cluster.IsReadReplica, Directory, Raft, Applied, transport, Reports);
             var own = new OwnMembership(cluster, Log, Directory, transport, Raft);
-            Availability = new(State, own, Health, options.StartsFromBackup, () => Applied.Rules.Phase);
+            Availability = new(State, own, Health, options.StartsFromBackup, () => Applied.Rules);
 
             // Requests to the leader
             var incarnation = runtime.NextRandom();
@@ -125,18 +124,16 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var verifications = new VerificationRunner(
                 Directory,
                 Databases,
-                (operation, caller) => Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, Timeouts.NewDeadline()),
+                Applied,
+                Submit,
                 Send,
                 peer => transport.StateOf(peer).IsConnected,
                 local,
                 runtime
             );
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
-            var replayed = new LocalReplayResults(Position, Health, Copies);
             Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, runtime, logger);
-            Archiver = options.Log.Archive is { } archive
-                ? new(Id, archive, Log, Databases, Position, replayed, Timelines, runtime, logger)
-                : null;
+            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, Timelines, runtime, logger) : null;
 
             // Lanes
             var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
@@ -147,15 +144,9 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Log.Disk,
                 time
             );
-            var host = new LaneHost(Databases, Applied, local, () => Workers!.StartWorker());
+            var host = new LaneHost(Databases, Applied, local, name => Verdicts!.IsDoubted(name), () => Workers!.StartWorker());
             var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
-            var resumptions = new ResumptionWait(
-                () =>
-                    Applied.Rules.Protocol < ProtocolVersion.ResumedTransactions
-                        ? []
-                        : Directory.Peers.Where(peer => transport.StateOf(peer).IsConnected),
-                time
-            );
+            var resumptions = new ResumptionWait(() => Directory.Peers.Where(peer => transport.StateOf(peer).IsConnected), time);
             Scheduler = new(queue, Pending, Position, Health, resumptions, Log, checkpoints, host, parallelMax, time);
             Pinner = new(Databases, Scheduler, Position, options.RequestTimeout, time);
 
@@ -176,21 +167,18 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Position,
                 Health,
                 Receiver,
-                new CopyTurns(Health, Directory, Reports, time, logger),
+                new CopyTurns(Health, Directory, Reports, Availability.HasAlarm, time, logger),
                 new SnapshotDeferral(cluster.IsReadReplica, time),
                 Scheduler.Install,
                 time
             );
             _handover = new(options, Health, Raft, Preference, logger);
-            _differences = new(folder, Health, runtime);
             Repair = new(
                 folder,
                 Databases,
                 Log,
                 Health,
                 Copies,
-                replayed,
-                _differences,
                 Directory,
                 Scheduler,
                 Requests,
@@ -201,52 +189,17 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 logger
             );
             Damage = new(Id, Databases, Files.Disk, Health, Repair, Verifier, Directory, transport, Reports, time);
-            var resolver = new DivergenceResolver(
-                Id,
-                replayed,
-                (name, index) => Databases.IsReplacedAfter(name, index) || Databases.IsDroppedAfter(name, index),
-                () => Directory.Membership,
-                () => Directory.Peers,
-                transport.Send,
-                Health,
-                Repair.Dispute
-            )
-            {
-                TryAbstain = Requests.TryAbstain,
-                Protocol = () => Applied.Rules.Protocol,
-            };
-            Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Copies, Health);
-            var verdicts = new VerdictHandler(
-                Directory,
-                Health,
-                Copies,
-                Verifier,
-                resolver,
-                Repair,
-                () => Applied.Rules.Protocol,
-                instruments,
-                time,
-                logger
-            );
-            Verifier.Finished += verdicts.OnVerified;
-            Divergences = new(
-                Databases,
-                Health,
-                Directory,
-                Scheduler,
-                resolver,
-                Verifier,
-                Repair,
-                peer => transport.StateOf(peer).IsConnected,
-                time,
-                logger
-            );
-            RepairReporter = new(Health, Requests, Divergences, logger);
+            Holdings = new(cluster.IsReadReplica, transport, Log, Raft, Databases, Directory, Reports, Health);
+            Verdicts = new(Databases, Position, Applied, Directory, Reports, Verifier, alarm => Submit(alarm, default), runtime, logger);
+            Verifier.Finished += new VerificationReporter(Id, Repair, instruments, logger).OnVerified;
+            Verifier.Finished += (result, _) => Verdicts.OnVerified(result);
+            RepairReporter = new(Health, Requests, logger);
             var source = new SnapshotSource(
                 Databases,
                 Log,
                 (name, minIndex) => Pinner.PinAsync(name, minIndex, CancellationToken.None),
-                verdicts.DescribeCopy,
+                Availability.MayBeCopied,
+                Verifier.IsConfirmed,
                 (name, reason) => Repair.Condemn(new(reason, name)),
                 Holdings.FindBaseFor,
                 () => Raft.Leadership.Term
@@ -259,7 +212,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
             var executor = new TransactionExecutor(Databases, Applied, Authority, Damage, Disks, options.Transactions);
-            CommitGroups = new(options.Transactions, Timeouts, Applied, LeaderCalls, queue, instruments, runtime);
+            CommitGroups = new(options.Transactions, Timeouts, LeaderCalls, queue, instruments, runtime);
             DelegatedLocks = new(
                 Id,
                 Databases,
@@ -268,7 +221,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Raft,
                 Position,
                 Health,
-                Repair,
+                Verdicts,
                 CommitGroups,
                 options.Transactions,
                 runtime
@@ -289,8 +242,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
                 NextTimeMs = minMs => clock.Next(Math.Max(minMs, Databases.LastTimeMs)),
                 Self = Id,
-                Protocol = () => Applied.Rules.Protocol,
-                OnDifference = name => Repair.Contradict(name, Position.Dispatched),
+                OnDifference = Verdicts.Doubt,
             };
             Writes = new(Log, queue, Scheduler, transactions, resumptions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
@@ -315,8 +267,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
             // Entries and copies, on every node
             var entries = new EntryApplier(Databases, Log, Scheduler, Pending, Position, Applied, Repair, instruments, runtime, logger);
-            var divergent = new DivergentEntries(Id, Databases, Scheduler, entries, Pending, Applied, replayed, Health, Divergences, time);
-            var lanes = new LaneRestart(Databases, Log, Scheduler, Pending, Position, Applied, replayed);
+            var differing = new DifferingEntries(Databases, Scheduler, entries, Pending, Applied, Repair, runtime, logger);
+            var lanes = new LaneRestart(Databases, Log, Scheduler, Pending, Position, Applied);
             var snapshots = new SnapshotInstaller(folder, Databases, Raft, Applied, lanes, Health, Copies, Repair, runtime, stopped.Token);
             var steps = new WriteSteps(
                 Databases,
@@ -325,7 +277,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 DelegatedLocks,
                 batches,
                 entries,
-                divergent,
+                differing,
                 Repair,
                 Damage,
                 Health,
@@ -360,7 +312,10 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 CommitGroups.Flush,
                 options.RequestTimeout,
                 time
-            );
+            )
+            {
+                IsDoubted = Verdicts.IsDoubted,
+            };
 
             // Members
             var removeDeadAfter = options.Maintenance.RemoveDeadAfter;
@@ -402,11 +357,9 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 _sender,
                 _memberRequests,
                 Verifier,
-                resolver,
                 Requests,
                 Reports,
                 clock,
-                time,
                 logger
             );
             var introduction = new PeerIntroduction(incarnation, cluster, options, time, Log, Databases, Applied, Health, own);
@@ -498,7 +451,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
     public RepairCoordinator Repair { get; }
 
-    public DivergenceHandler Divergences { get; }
+    public VerdictProposer Verdicts { get; }
 
     public RepairReporter RepairReporter { get; }
 
@@ -541,19 +494,15 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         Requests.Sweep();
         _retention.Sweep();
         Copies.Sweep();
-        _differences.Sweep();
-        Divergences.Sweep();
+        Repair.Sweep();
         _handover.Sweep();
         RepairReporter.Sweep();
         var leadership = Raft.Leadership;
-        if (isUpToDate)
-        {
-            Verifier.Examine([
-                .. Health.Contested.Where(file => file.Value is { DifferenceAt: not null, IsStopped: false }).Select(file => file.Key),
-            ]);
-        }
+        Verdicts.Sweep(isUpToDate && leadership.IsLeader);
 
-        Verifier.Sweep(isUpToDate && Repair.AllowsVerification(leadership.IsLeader) ? leadership.Leader : null);
+        // While outdated databases arrive, a verification of all could not confirm this node.
+        var isCatchingUp = Requests.Current is not null && Health.OutdatedCount > 0 && !leadership.IsLeader;
+        Verifier.Sweep(isUpToDate && !isCatchingUp ? leadership.Leader : null);
     }
 
     /// <summary>Closes the files. The loops must have ended.</summary>
@@ -613,6 +562,9 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             _options.Raft,
             new Random((int)_options.Runtime.NextRandom(int.MaxValue))
         );
+
+    private Task<WriteResult> Submit(Operation operation, Caller caller) =>
+        Pending.SubmitAsync(new() { Operation = operation, Caller = caller }, Timeouts.NewDeadline());
 
     /// <summary>Sends a message to a node. This node gets it on the calling thread, without encoding.</summary>
     private void Send(NodeId to, PeerMessage message)

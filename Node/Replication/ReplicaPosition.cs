@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication;
 /// <summary>
 /// Tracks how far this node has applied the log, both in each lane and overall, and lets requests wait until it has reached a given entry.
 /// If a member takes a lane, null stands for all lanes except two kinds: the query history, which is allowed to lag, and lanes that are
-/// stopped for a vote. Thread safe. Only the write scheduler changes the position.
+/// stopped by a bug. Thread safe. Only the write scheduler changes the position.
 /// </summary>
 internal sealed class ReplicaPosition(NodeRuntime runtime)
 {
@@ -171,7 +171,7 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
         }
     }
 
-    /// <summary>Sets the lanes that are stopped for a vote. One such database must not delay the backups and the archive of all.</summary>
+    /// <summary>Sets the lanes that are stopped by a bug. One such database must not delay the backups and the archive of all.</summary>
     public void SetStopped(HashSet<string> lanes)
     {
         lock (_lock)

@@ -56,9 +56,6 @@ internal sealed record ForwardedWrite(
     public bool FollowsOthers => OldestPending < Command.Id.Sequence;
 
     /// <inheritdoc/>
-    public override int Protocol => Command.Group is null ? ProtocolVersion.Oldest : ProtocolVersion.CommitGroups;
-
-    /// <inheritdoc/>
     public override bool IsBulky => WriteSize.Of(Command) + Successors.Sum(next => WriteSize.Of(next.Command)) > BulkyBytes;
 
     /// <inheritdoc/>
@@ -94,6 +91,12 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
     /// <summary>A report names at most this many files.</summary>
     public const int SuspectsMax = 1000;
 
+    /// <summary>A report has at most this many <see cref="Marks"/>. The others follow when these have their verdicts.</summary>
+    public const int MarksMax = 100;
+
+    /// <summary>The marks of its files, except for databases under an alarm.</summary>
+    public IReadOnlyList<MarkReport> Marks { get; init; } = [];
+
     /// <summary>The databases that it lacks or suspects.</summary>
     public IReadOnlyList<string> Suspects { get; init; } = [];
 
@@ -104,15 +107,20 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
     public bool IsCopying { get; init; }
 }
 
+/// <summary>The mark of a node's file (ADR 9).</summary>
+/// <param name="AsOf">An entry that the file had applied when its mark was read.</param>
+/// <param name="Since">The entry of the first difference.</param>
+/// <param name="IsOfRejection">Whether the only differences are entries whose commit SQLite has rejected.</param>
+/// <param name="Reason">The first difference, as sentences for operators.</param>
+internal sealed record MarkReport(string Database, LogIndex AsOf, LogIndex Since, bool IsOfRejection, string Reason);
+
 /// <summary>What a node has.</summary>
 /// <param name="Committed">The last entry in its log that it knows to be committed.</param>
 /// <param name="Last">The last entry in its log.</param>
 /// <param name="MissingCount">
 /// The number of databases of which it has no file; <see cref="int.MaxValue"/> if it has no files, or a log that no voter may have.
 /// </param>
-/// <param name="HasUnconfirmed">Whether one of its files may need another voter as a judge: an unconfirmed copy, or a contested
-/// file.</param>
-internal readonly record struct Holdings(LogIndex Committed, LogIndex Last, int MissingCount, bool HasUnconfirmed = false);
+internal readonly record struct Holdings(LogIndex Committed, LogIndex Last, int MissingCount);
 
 /// <summary>A node's <see cref="DiskRoom"/> after it had applied an entry.</summary>
 internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bool IsStalled, LogIndex Applied)
@@ -135,14 +143,8 @@ internal sealed record SnapshotRequest(LogIndex MinIndex, string Database = Data
 /// <param name="ByteCount">The size of the file, in bytes.</param>
 internal sealed record SnapshotOffer(ulong Id, string Database, LogIndex Index, Term Term, Term CreatedIn, long ByteCount) : PeerMessage
 {
-    /// <summary>The log id of the node whose faults the file may have. Release 0.5 sends 0 for a confirmed file.</summary>
-    public ulong Origin { get; init; }
-
     /// <summary>Whether a comparison has confirmed the sender's file. If the copy is bad, that then points to the receiver.</summary>
     public bool IsConfirmed { get; init; }
-
-    /// <inheritdoc/>
-    public override int Protocol => IsConfirmed ? ProtocolVersion.ConfirmedOffers : ProtocolVersion.Oldest;
 
     /// <summary>With the cluster's file: for each file, the last entry up to the snapshot's that has changed it.</summary>
     public IReadOnlyDictionary<string, long> Positions { get; init; } = new Dictionary<string, long>();
@@ -185,42 +187,6 @@ internal sealed record SnapshotChunk(ulong Id, long Number, ReadOnlyMemory<byte>
 
     /// <inheritdoc/>
     public override object GetTransferKey() => (nameof(SnapshotChunk), Id, Number);
-}
-
-/// <summary>
-/// The effect of a log entry on a node. Sent to all other nodes while any of them has found a different effect than the recorded one.
-/// </summary>
-/// <param name="Effect">0 if the effect was the one that the leader recorded; otherwise a digest of the actual effect.</param>
-/// <param name="IsQuestion">Whether the sender does not know yet which effect is right and needs the votes of all nodes. Repeated until it
-/// does.</param>
-/// <param name="Database">The file of the entry.</param>
-/// <param name="Origin">The log id of the node whose faults the sender's file may have, which is usually its own.</param>
-internal sealed record ReplayVote(LogIndex Index, ulong Effect, bool IsQuestion, string Database, ulong Origin) : PeerMessage
-{
-    /// <summary>Whether a majority, an operator or a tie has already decided for that effect.</summary>
-    public bool IsDecided { get; init; }
-
-    /// <summary>What the sender knows about the entry.</summary>
-    public VoteKind Kind { get; init; }
-
-    /// <inheritdoc/>
-    public override int Protocol => Kind == VoteKind.Result ? ProtocolVersion.Oldest : ProtocolVersion.VoteKinds;
-}
-
-/// <summary>What a node knows about the effect of a log entry. The last two kinds are abstentions, which have no effect.</summary>
-internal enum VoteKind : byte
-{
-    /// <summary>It has executed the entry on its own file, or knows the decision about it.</summary>
-    Result = 0,
-
-    /// <summary>Its result differs from the recorded one, which a non-deterministic write or a bug explains without any damage.</summary>
-    InconclusiveResult = 1,
-
-    /// <summary>Its file includes the entry, but it has no result, usually because the entry came with a copy of the file.</summary>
-    Copied = 2,
-
-    /// <summary>It has no file in which it could execute the entry.</summary>
-    NoFile = 3,
 }
 
 /// <summary>Requests a membership change from the leader. Repeated until the change is in the log or rejected.</summary>
@@ -280,9 +246,6 @@ internal sealed record TransactionRequest(
 
     /// <summary>How much later the leader may respond, because it executes earlier statements first.</summary>
     public TimeSpan CheckTime => (Delegated ?? Resumption?.Work)?.CheckTime ?? TimeSpan.Zero;
-
-    /// <inheritdoc/>
-    public override int Protocol => Resumption is null ? ProtocolVersion.Oldest : ProtocolVersion.ResumedTransactions;
 
     /// <summary>Whether it is about a delegated lock.</summary>
     public bool IsAboutDelegation => RequestsLock || Delegated is not null;
@@ -356,9 +319,6 @@ internal sealed record TransactionReply(Term Term, Guid Transaction, int Number,
 
     /// <summary>Null if the transaction is over, or a node of the cluster cannot resume transactions.</summary>
     public ResumePoint? Point { get; init; }
-
-    /// <inheritdoc/>
-    public override int Protocol => Point is null ? ProtocolVersion.Oldest : ProtocolVersion.ResumedTransactions;
 
     /// <inheritdoc/>
     public override bool IsBulky => Result is not null && WriteSize.Of(Result) > BulkyBytes;

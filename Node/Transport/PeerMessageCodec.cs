@@ -27,9 +27,11 @@ namespace DistDb.Node.Transport;
 /// 21 WriteRefused           write-id term failure
 /// 22 WriteDuplicate         write-id term index results
 /// 23 NodeReport             clock-ms trouble status:bytes free-bytes reserve-bytes is-stalled:bool applied-index
-///                           suspects:texts committed-index last-index missing-count has-unconfirmed:bool is-copying:bool
+///                           suspects:texts committed-index last-index missing-count is-copying:bool
+///                           count count x (database:text as-of since is-of-rejection:bool reason:text)
 /// 24 SnapshotRequest        min-index database:text
-/// 25 SnapshotOffer          id:8 bytes database:text index term made-in byte-count origin:8 bytes count count x (name:text position)
+/// 25 SnapshotOffer          id:8 bytes database:text index term made-in byte-count is-confirmed:bool count count x (name:text position)
+///                           entry-bytes
 /// 26 SnapshotChunkRequest   id:8 bytes number
 /// 27 SnapshotChunk          id:8 bytes number bytes offset sha256:bytes
 /// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe, 8 keep alive) via
@@ -42,11 +44,9 @@ namespace DistDb.Node.Transport;
 ///                           [results with one result, scanned rows, declared type of each column] [failure]
 /// 30 ComparisonRequest      index database:optional text
 /// 31 ComparisonReply        index stage:byte reports:bytes problem:optional text
-/// 34 ReplayVote             index effect:8 bytes is-question:bool database:text origin:8 bytes is-decided:bool
 /// 35 ComparisonEnd          index
 /// 36 VerificationRequest    after
 /// 37 VerificationNotice     result:bytes
-/// 38 SnapshotOfferWithEntries  as 25, then entry-bytes
 /// 40 MembershipRequest      number kind:byte (1 join, 2 remove, 3 address) node [log-id:8 bytes address | address] caller
 /// 41 MembershipRefused      number failure
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
@@ -56,11 +56,9 @@ namespace DistDb.Node.Transport;
 /// 43 DelegatedRequest       as 28 with more flags (16 requests the lock, 32 work), then [work]
 ///    work                   count count x (statement digest) spent-ms master (-1 for none)
 /// 44 LockGrant              as 29, then position time-ms seed:8 bytes
-/// 45 QualifiedVote          as 34, then kind:byte
 /// 46 ResumeRequest          as 28, then point work age-ms
 ///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none) spent-ms follows-group:bool
 /// 47 ResumableReply         as 29, then point is-grant:bool [position of the grant]
-/// 48 ConfirmedOffer         as 38; entry-bytes may be 0
 /// 49 GroupCommit            count count x (is-delegated:bool (as 42 if so, otherwise as 20) place)
 ///    place                  lock-holder:16 bytes is-first:bool (position has-heir:bool [heir:16 bytes] | predecessor:16 bytes rules)
 ///    rules                  without-foreign-keys may-take-long is-concurrent locks-at-first-write hides-ids hides-rowids (each a bool)
@@ -116,8 +114,17 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Holdings.Committed.Value);
                 writer.WriteSigned(m.Holdings.Last.Value);
                 writer.WriteSigned(m.Holdings.MissingCount);
-                writer.WriteBool(m.Holdings.HasUnconfirmed);
                 writer.WriteBool(m.IsCopying);
+                writer.WriteUnsigned((ulong)m.Marks.Count);
+                foreach (var mark in m.Marks)
+                {
+                    writer.WriteText(mark.Database);
+                    writer.WriteSigned(mark.AsOf.Value);
+                    writer.WriteSigned(mark.Since.Value);
+                    writer.WriteBool(mark.IsOfRejection);
+                    writer.WriteText(mark.Reason);
+                }
+
                 break;
             case SnapshotRequest m:
                 writer.WriteByte((byte)MessageKind.SnapshotRequest);
@@ -125,18 +132,14 @@ internal static class PeerMessageCodec
                 writer.WriteText(m.Database);
                 break;
             case SnapshotOffer m:
-                var offerKind =
-                    m.IsConfirmed ? MessageKind.ConfirmedOffer
-                    : m.EntryBytes == 0 ? MessageKind.SnapshotOffer
-                    : MessageKind.SnapshotOfferWithEntries;
-                writer.WriteByte((byte)offerKind);
+                writer.WriteByte((byte)MessageKind.SnapshotOffer);
                 writer.WriteFixed64(m.Id);
                 writer.WriteText(m.Database);
                 writer.WriteSigned(m.Index.Value);
                 writer.WriteSigned(m.Term.Value);
                 writer.WriteSigned(m.CreatedIn.Value);
                 writer.WriteSigned(m.ByteCount);
-                writer.WriteFixed64(m.Origin);
+                writer.WriteBool(m.IsConfirmed);
                 writer.WriteUnsigned((ulong)m.Positions.Count);
                 foreach (var (name, position) in m.Positions)
                 {
@@ -144,11 +147,7 @@ internal static class PeerMessageCodec
                     writer.WriteSigned(position);
                 }
 
-                if (offerKind != MessageKind.SnapshotOffer)
-                {
-                    writer.WriteSigned(m.EntryBytes);
-                }
-
+                writer.WriteSigned(m.EntryBytes);
                 break;
             case SnapshotChunkRequest m:
                 writer.WriteByte((byte)MessageKind.SnapshotChunkRequest);
@@ -193,16 +192,6 @@ internal static class PeerMessageCodec
                 writer.WriteByte((byte)MessageKind.VerificationNotice);
                 writer.WriteBytes(m.Result.Span);
                 break;
-            case ReplayVote m:
-                writer.WriteByte((byte)(m.Kind == VoteKind.Result ? MessageKind.ReplayVote : MessageKind.QualifiedVote));
-                writer.WriteSigned(m.Index.Value);
-                writer.WriteFixed64(m.Effect);
-                writer.WriteBool(m.IsQuestion);
-                writer.WriteText(m.Database);
-                writer.WriteFixed64(m.Origin);
-                writer.WriteBool(m.IsDecided);
-                writer.WriteRaw(m.Kind == VoteKind.Result ? [] : [(byte)m.Kind]);
-                break;
             case MembershipRequest m:
                 writer.WriteByte((byte)MessageKind.MembershipRequest);
                 writer.WriteSigned(m.Number);
@@ -243,12 +232,7 @@ internal static class PeerMessageCodec
 
     /// <summary>Whether an incomplete frame begins with a <see cref="SnapshotOffer"/> or <see cref="SnapshotChunk"/>.</summary>
     public static bool BeginsWithSnapshot(ReadOnlySpan<byte> frame) =>
-        frame is [var kind, ..]
-        && (MessageKind)kind
-            is MessageKind.SnapshotOffer
-                or MessageKind.SnapshotOfferWithEntries
-                or MessageKind.ConfirmedOffer
-                or MessageKind.SnapshotChunk;
+        frame is [var kind, ..] && (MessageKind)kind is MessageKind.SnapshotOffer or MessageKind.SnapshotChunk;
 
     private static void WriteForwarded(WireWriter writer, ForwardedWrite write)
     {
@@ -728,12 +712,13 @@ internal static class PeerMessageCodec
                 )
                 {
                     Suspects = reader.ReadTexts(),
-                    Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32(), reader.ReadBool()),
+                    Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32()),
                     IsCopying = reader.ReadBool(),
+                    Marks = ReadMarks(ref reader),
                 };
             case MessageKind.SnapshotRequest:
                 return new SnapshotRequest(ReadIndex(ref reader), reader.ReadText());
-            case MessageKind.SnapshotOffer or MessageKind.SnapshotOfferWithEntries or MessageKind.ConfirmedOffer:
+            case MessageKind.SnapshotOffer:
                 return new SnapshotOffer(
                     reader.ReadFixed64(),
                     reader.ReadText(),
@@ -743,10 +728,9 @@ internal static class PeerMessageCodec
                     ReadSnapshotBytes(ref reader)
                 )
                 {
-                    Origin = reader.ReadFixed64(),
-                    IsConfirmed = kind == MessageKind.ConfirmedOffer,
+                    IsConfirmed = reader.ReadBool(),
                     Positions = ReadPositions(ref reader),
-                    EntryBytes = kind == MessageKind.SnapshotOffer ? 0 : ReadSnapshotBytes(ref reader, min: 0),
+                    EntryBytes = ReadSnapshotBytes(ref reader, min: 0),
                 };
             case MessageKind.SnapshotChunkRequest:
                 return new SnapshotChunkRequest(reader.ReadFixed64(), reader.ReadSigned());
@@ -781,18 +765,6 @@ internal static class PeerMessageCodec
                     Reports = reader.ReadBytes(),
                     Problem = reader.ReadOptionalText(),
                 };
-            case MessageKind.ReplayVote or MessageKind.QualifiedVote:
-                return new ReplayVote(
-                    ReadIndex(ref reader),
-                    reader.ReadFixed64(),
-                    reader.ReadBool(),
-                    reader.ReadText(),
-                    reader.ReadFixed64()
-                )
-                {
-                    IsDecided = reader.ReadBool(),
-                    Kind = kind == MessageKind.ReplayVote ? VoteKind.Result : (VoteKind)reader.ReadByte(),
-                };
             case MessageKind.ComparisonEnd:
                 return new ComparisonEnd(ReadIndex(ref reader));
             case MessageKind.VerificationRequest:
@@ -806,6 +778,17 @@ internal static class PeerMessageCodec
             default:
                 throw new InvalidDataException($"Unknown peer message kind {kind}.");
         }
+    }
+
+    private static MarkReport[] ReadMarks(ref WireReader reader)
+    {
+        var marks = new MarkReport[reader.ReadCount()];
+        for (var i = 0; i < marks.Length; i++)
+        {
+            marks[i] = new(reader.ReadText(), ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadBool(), reader.ReadText());
+        }
+
+        return marks;
     }
 
     private static Message ReadRaft(MessageKind kind, ref WireReader reader, NodeId from, NodeId to, Term term) =>

@@ -77,8 +77,7 @@ internal static class VerifyTool
                         ToolConsole.Create(output),
                         answer,
                         isKept
-                            ? $"Node {parsed.GetValue(keep)} keeps its data. The other nodes copy it if they are up; "
-                                + "for the rest, repeat this command."
+                            ? $"Node {parsed.GetValue(keep)} keeps its data. The other nodes copy it, also those that are down now."
                             : Verdict(answer)
                     );
                 }

@@ -2,7 +2,6 @@ using DistDb.Node.Archive;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Reads;
-using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Scenarios;
 
@@ -79,10 +78,9 @@ public sealed class ArchiveTests : IDisposable
     }
 
     [ScenarioTheory]
-    [InlineData("UPDATE t SET n = 7", "7")]
-    [InlineData("INSERT INTO t(rowid, n) VALUES (1, 7)", "0")]
-    [InlineData("INSERT OR ROLLBACK INTO t(rowid, n) VALUES (1, 7)", "0")]
-    public async Task A_restore_has_the_result_with_which_the_nodes_overruled_their_leader(string write, string expected)
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_restore_passes_a_repair_but_not_an_operators_choice(bool isChosen)
     {
         var archiving = ScenarioCluster.Options.Log with { Archive = new(Folder, TimeSpan.FromMilliseconds(100)) };
         await using var cluster = await ScenarioCluster.StartAsync(node =>
@@ -91,23 +89,27 @@ public sealed class ArchiveTests : IDisposable
         await TenantCluster.CreateAsync(cluster, "a");
         await cluster[1].Backups.BackUpAsync("a", isStrong: true, _place.FullName, default);
         await cluster.SettleAsync();
-        await cluster.StopAsync(0);
-        cluster.Tamper(0, "DELETE FROM t", "a");
-        await cluster.StartAsync(0);
-        await cluster.ElectAsync(0);
-        await cluster[1].WriteAsync("a", [ScenarioCluster.Sql(write)], false, null, default);
+        await cluster.StopAsync(2);
+        cluster.Tamper(2, "UPDATE t SET n = 81", "a");
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+        await (isChosen ? TenantCluster.KeepAsync(cluster, 2, "a") : TenantCluster.WriteAsync(cluster, 0, "a"));
+        await TenantCluster.RequireHealedAsync(cluster, "a", isChosen ? 81 : 1);
         var last = cluster[1].Monitor.View.LastLogIndex;
-        await cluster.UntilAsync(
-            () => cluster.QuarantineFiles(0).Length > 0 && cluster[1].Monitor.View.ArchivedIndex >= last,
-            "the entry is overruled and archived"
-        );
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.ArchivedIndex >= last, "the verdict is archived");
         var (backup, path) = (DatabaseFile.PathIn(_place.FullName, "a"), DatabaseFile.PathIn(_place.FullName, "restored"));
 
-        var report = PointInTime.Rebuild(backup, [Folder], PointInTimeTarget.Last, path, SqliteExtensions.None, null, null, default);
+        var restore = () => PointInTime.Rebuild(backup, [Folder], PointInTimeTarget.Last, path, SqliteExtensions.None, null, null, default);
 
-        report.Results.Single().EntryCount.Should().Be(1);
+        if (isChosen)
+        {
+            restore.Should().Throw<PointInTimeException>().WithMessage("*an operator has chosen*a later backup*");
+            return;
+        }
+
+        restore();
         using var restored = PlainSqlite.Open(path);
-        PlainSqlite.Texts(restored, "SELECT CAST(n AS TEXT) FROM t").Should().Equal(expected);
+        PlainSqlite.Texts(restored, "SELECT CAST(n AS TEXT) FROM t").Should().Equal("1");
     }
 
     private static async Task InsertAsync(ScenarioCluster cluster, string prefix, int count)

@@ -1,5 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Integrity;
@@ -39,7 +40,7 @@ public sealed class ChangedValueTests
         if (wasConfirmedBefore)
         {
             (await CopyAsync(cluster, "first")).Should().BeOfType<WriteResult.Done>();
-            ChangeWhileRunning(cluster, 0);
+            ChangeRowInPlace(cluster, 0);
         }
 
         var refused = await CopyAsync(cluster, "x");
@@ -48,28 +49,6 @@ public sealed class ChangedValueTests
         await RequireHealedAsync(cluster, "b", 17);
         (await CopyAsync(cluster, "x")).Should().BeOfType<WriteResult.Done>();
         await RequireHealedAsync(cluster, "x", 17);
-    }
-
-    [Scenario]
-    public async Task Its_copy_does_not_outvote_a_good_file_even_if_the_donor_was_confirmed_earlier()
-    {
-        await using var cluster = await StartWithBalanceAsync();
-        await ChangeAsync(cluster, 0, balance: 17);
-        (await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default)).Should().BeOfType<VerifyAnswer.Done>();
-        await cluster.StopAsync(2);
-        cluster.DeleteDatabase(2, "b");
-        ChangeWhileRunning(cluster, 0);
-
-        using (cluster.Network.Drop(letter => letter is { To: 1, Message: SnapshotRequest }))
-        {
-            await cluster.StartAsync(2);
-            await cluster.UntilAsync(() => cluster.Messages.Any(m => m.Contains("the copy is installed")), "node 2 has a copy");
-        }
-
-        await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
-        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
-        cluster.QuarantineFiles(1).Should().BeEmpty();
-        cluster.Messages.Should().Contain(message => message.Contains("found no majority"));
     }
 
     [Scenario]
@@ -124,6 +103,178 @@ public sealed class ChangedValueTests
     }
 
     [Scenario]
+    public async Task It_is_not_written_back_if_its_node_becomes_the_leader_before_the_verdict()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await ChangeAsync(cluster, 1);
+        using (cluster.Network.Drop(letter => letter.Message is ComparisonReply))
+        {
+            (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
+            await cluster.ElectAsync(1);
+
+            (await WithdrawAsync(cluster, _immediate)).Should().NotBeNull();
+            (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.NotDone>();
+        }
+
+        await cluster.UntilAsync(() => cluster.QuarantineFiles(1).Length > 0, "the file is set aside");
+        await RequireHealedAsync(cluster, "b", 17);
+    }
+
+    [Scenario]
+    public async Task A_node_that_hangs_does_not_delay_the_writers_that_wait_for_a_comparison()
+    {
+        await using var cluster = await StartWithBalanceAsync(size: 5);
+        await ChangeAsync(cluster, 1);
+        using var hanging = cluster.Network.Drop(letter => letter is { From: 4, Message: ComparisonReply });
+        (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
+
+        await WriteAsync(cluster, 2, "b").WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
+    }
+
+    [Scenario]
+    public async Task A_comparison_that_waits_for_a_hanging_node_does_not_delay_the_next_doubt()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        using var hanging = cluster.Network.Drop(letter => letter is { From: 2, Message: ComparisonReply });
+
+        for (var round = 0; round < 3; round++)
+        {
+            cluster[0].Replica.Verdicts.Doubt("b");
+            await WriteAsync(cluster, 1, "b").WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
+            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+        }
+    }
+
+    [Scenario]
+    public async Task A_follower_that_doubts_waits_for_a_slow_leader_before_it_has_any_file_repaired()
+    {
+        await using var cluster = await StartWithBalanceAsync(size: 5);
+        await ChangeAsync(cluster, 4);
+        using (cluster.Network.Drop(letter => letter is { From: 0, Message: ComparisonReply }))
+        {
+            cluster[4].Replica.Verdicts.Doubt("b");
+            await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+
+            cluster.QuarantineFiles(4).Should().BeEmpty("the repair would also end a doubt of the leader, whose file was not compared");
+        }
+
+        await cluster.UntilAsync(() => !cluster[4].Replica.Verdicts.IsDoubted("b"), "node 4 has had its file compared");
+        await RequireHealedAsync(cluster, "b", 17);
+    }
+
+    /// <summary>A power failure can take the creation from the cluster's file. Its replay then replaces the copy.</summary>
+    [Scenario]
+    public async Task A_file_that_is_created_again_from_the_log_no_longer_counts_as_a_copy()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await ChangeAsync(cluster, 2);
+        await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
+        await RequireHealedAsync(cluster, "b", 17);
+        cluster[2].Replica.Copies.IndexOf("b").Value.Should().BePositive();
+
+        await cluster.StopAsync(2);
+        DatabaseFile.Delete(cluster.FolderOf(2).DatabasePath(DatabaseName.Cluster));
+        await cluster.StartAsync(2);
+
+        cluster[2].Replica.Copies.IndexOf("b").Value.Should().Be(0);
+        await RequireHealedAsync(cluster, "b", 17);
+    }
+
+    [Scenario]
+    public async Task An_unfounded_doubt_ends_without_a_majority_if_another_node_has_the_same_rows()
+    {
+        await using var cluster = await StartWithBalanceAsync(size: 4);
+        using var hanging = cluster.Network.Drop(letter => letter is { From: > 1, Message: ComparisonReply });
+
+        cluster[0].Replica.Verdicts.Doubt("b");
+
+        await WriteAsync(cluster, 1, "b");
+    }
+
+    [Scenario]
+    public async Task A_follower_ends_a_doubt_that_the_leader_does_not_share()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+
+        cluster[1].Replica.Verdicts.Doubt("b");
+
+        (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.NotDone>();
+        await cluster.UntilAsync(() => !cluster[1].Replica.Verdicts.IsDoubted("b"), "node 1 has had its file compared");
+        await RequireHealedAsync(cluster, "b", 17);
+    }
+
+    [Scenario]
+    public async Task It_raises_an_alarm_between_two_voters_even_if_an_index_shows_the_damage()
+    {
+        await using var cluster = await StartWithBalanceAsync(size: 2);
+        await DoAsync(cluster, 0, "b", "CREATE INDEX i ON t(n)");
+        await ChangeStoppedAsync(cluster, 0, () => ChangeRowInPlace(cluster, 0));
+
+        (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
+
+        await AwaitAlarmAsync(cluster, "b");
+        await KeepAsync(cluster, 1, "b");
+        await RequireHealedAsync(cluster, "b", 17);
+    }
+
+    [Scenario]
+    public async Task Its_copy_does_not_end_an_alarm()
+    {
+        await using var cluster = await StartAsync(Options with { Maintenance = ScenarioCluster.Options.Maintenance });
+        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 17");
+        await ChangeAsync(cluster, 0);
+        await cluster.StopAsync(2);
+        await WriteAsync(cluster, 0, "b");
+        await AwaitAlarmAsync(cluster, "b");
+        await OutrunAsync(cluster);
+
+        await cluster.StartAsync(2);
+
+        await Task.Delay(TimeSpan.FromSeconds(20), cluster.Time);
+        (await ValuesAsync(cluster, 2, "SELECT n FROM t")).Should().Equal([82], "node 2 has copied the leader's file");
+        await KeepAsync(cluster, 1, "b");
+        await RequireHealedAsync(cluster, "b", 18);
+    }
+
+    [Scenario]
+    public async Task A_leader_that_has_lost_a_comparison_executes_no_write_before_its_repair()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await ChangeAsync(cluster, 0);
+        using var verdicts = cluster.Network.Hold(letter => letter.Message is ForwardedWrite { Command.Operation: RepairOperation });
+        _ = cluster[1].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
+        await cluster.UntilAsync(() => verdicts.Count > 0, "node 1 has proposed its verdict");
+
+        var write = WriteAsync(cluster, 2, "b");
+        await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);
+        verdicts.Release();
+
+        await write;
+        await RequireHealedAsync(cluster, "b", 18);
+    }
+
+    [ScenarioTheory]
+    [InlineData(0, 1)]
+    [InlineData(1, 0)]
+    [InlineData(1, 2)]
+    public async Task An_open_transaction_commits_or_fails_cleanly_across_a_repair(int origin, int kept)
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        using var transaction = cluster[origin].Transactions.Open(_immediate, out _)!;
+        (await transaction.BeginAsync(_limit, default)).Should().BeNull();
+        (await transaction.RunAsync(ScenarioCluster.Sql("UPDATE t SET n = n + 1"), _limit, default)).Failure.Should().BeNull();
+
+        await KeepAsync(cluster, kept, "b");
+        var next = await transaction.RunAsync(ScenarioCluster.Sql("UPDATE t SET n = n + 1"), _limit, default);
+        var result = next.Failure is null ? await transaction.CommitAsync(_limit, default) : null;
+        transaction.Dispose();
+
+        var isCommitted = result is WriteResult.Done or WriteResult.NotDone { Failure.Code: FailureCode.OutcomeUnknown };
+        await RequireHealedAsync(cluster, "b", isCommitted ? 19 : 17);
+        await WriteAsync(cluster, 2, "b");
+    }
+
+    [Scenario]
     public async Task A_known_difference_between_two_voters_still_prevents_writes_after_a_restart()
     {
         await using var cluster = await StartWithBalanceAsync(size: 2);
@@ -144,7 +295,7 @@ public sealed class ChangedValueTests
     }
 
     [Scenario]
-    public async Task A_transaction_whose_results_change_when_the_leader_is_overruled_is_left_out()
+    public async Task A_payout_without_its_debit_is_never_served()
     {
         await using var cluster = await StartWithBalanceAsync();
         await DoAsync(cluster, 0, "b", "CREATE TABLE payout(amount)");
@@ -156,63 +307,15 @@ public sealed class ChangedValueTests
 
         var result = await transaction.CommitAsync(_limit, default);
 
-        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.TransactionLost);
-        await RequireHealedAsync(cluster, "b", 17);
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.OutcomeUnknown);
+        await AwaitAlarmAsync(cluster, "b");
+        (await QueryAsync(cluster, 2, "b")).Should().BeOfType<QueryResult.NotDone>();
+
+        // Only the unmarked file has the debit that belongs to the payout.
+        await KeepAsync(cluster, 0, "b");
+        await RequireHealedAsync(cluster, "b", 31);
         var payouts = await cluster[2].QueryAsync("b", ScenarioCluster.Sql("SELECT amount FROM payout"), true, default, default);
-        payouts.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows.Should().BeEmpty();
-    }
-
-    [Scenario]
-    public async Task The_later_members_of_its_group_are_left_out_too()
-    {
-        await using var cluster = await StartWithBalanceAsync();
-        await DoAsync(cluster, 0, "b", "CREATE TABLE payout(amount)");
-        await ChangeAsync(cluster, 0);
-
-        // The leader forms groups only while its transactions wait for each other, so the first one only reads.
-        var results = await Task.WhenAll(
-            TransactAsync("SELECT n FROM t"),
-            TransactAsync("UPDATE t SET n = n - 50 WHERE n >= 50"),
-            TransactAsync("SELECT n FROM t WHERE n = 31", "INSERT INTO payout VALUES (50)")
-        );
-
-        results[1..].Cast<WriteResult.Done>().Select(done => done.Index).Distinct().Should().ContainSingle();
-        await RequireHealedAsync(cluster, "b", 17);
-        var payouts = await cluster[2].QueryAsync("b", ScenarioCluster.Sql("SELECT amount FROM payout"), true, default, default);
-        payouts.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows.Should().BeEmpty();
-
-        async Task<WriteResult> TransactAsync(params string[] statements)
-        {
-            using var transaction = cluster[0].Transactions.Open(_immediate, out _)!;
-            (await transaction.BeginAsync(_limit, default)).Should().BeNull();
-            foreach (var sql in statements)
-            {
-                (await RunAsync(transaction, sql)).Failure.Should().BeNull();
-            }
-
-            return await transaction.CommitAsync(ScenarioCluster.Options.RequestTimeout, default);
-        }
-    }
-
-    [Scenario]
-    public async Task A_follower_answers_all_members_that_are_left_out()
-    {
-        await using var cluster = await StartWithBalanceAsync();
-        await ChangeAsync(cluster, 0);
-
-        // The results are equal on both nodes. Only the hash of the changed row shows the difference.
-        var results = await Task.WhenAll(TransactAsync("UPDATE t SET n = n + 1"), TransactAsync("UPDATE t SET n = 5"));
-
-        results.Select(result => (result as WriteResult.NotDone)?.Failure.Code).Should().AllBeEquivalentTo(FailureCode.TransactionLost);
-        await RequireHealedAsync(cluster, "b", 17);
-
-        async Task<WriteResult> TransactAsync(string sql)
-        {
-            using var transaction = cluster[1].Transactions.Open(_immediate, out _)!;
-            (await transaction.BeginAsync(_limit, default)).Should().BeNull();
-            (await RunAsync(transaction, sql)).Failure.Should().BeNull();
-            return await transaction.CommitAsync(ScenarioCluster.Options.RequestTimeout, default);
-        }
+        payouts.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows.Should().ContainSingle();
     }
 
     [ScenarioTheory]
@@ -243,18 +346,11 @@ public sealed class ChangedValueTests
         return cluster;
     }
 
-    private static async Task ChangeAsync(ScenarioCluster cluster, int node, int balance = 81)
-    {
-        await cluster.SettleAsync();
-        await cluster.StopAsync(node);
-        cluster.Tamper(node, $"UPDATE t SET n = {balance}", "b");
-        await cluster.StartAsync(node);
-        await cluster.ElectAsync(0);
-        await cluster.SettleAsync();
-    }
+    private static Task ChangeAsync(ScenarioCluster cluster, int node, int balance = 81) =>
+        ChangeStoppedAsync(cluster, node, () => cluster.Tamper(node, $"UPDATE t SET n = {balance}", "b"));
 
-    /// <summary>The database's last entry stays the same. Its row must be in the main file, as it is after a restart.</summary>
-    private static void ChangeWhileRunning(ScenarioCluster cluster, int node)
+    /// <summary>Changes no index and no position. The row must be in the main file, as it is after a restart.</summary>
+    private static void ChangeRowInPlace(ScenarioCluster cluster, int node)
     {
         var path = cluster.FolderOf(node).DatabasePath("b");
         var (bytes, time) = (File.ReadAllBytes(path), File.GetLastWriteTimeUtc(path));
@@ -281,7 +377,7 @@ public sealed class ChangedValueTests
             return failure;
         }
 
-        var read = await RunAsync(transaction!, "SELECT n FROM t");
+        var read = await RunAsync(transaction!, "SELECT n FROM t NOT INDEXED");
         return read.Failure
             ?? (await RunAsync(transaction!, $"UPDATE t SET n = {read.Result!.Rows!.Rows[0][0].Integer - 10}")).Failure
             ?? (await transaction!.CommitAsync(_limit, default) as WriteResult.NotDone)?.Failure;

@@ -37,22 +37,15 @@ public sealed class CommitGroupTests
         await RequireChainAsync(cluster, 8);
     }
 
-    [ScenarioTheory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task There_are_no_groups_if_they_are_off_or_the_upgrade_is_postponed(bool isOff)
+    [Scenario]
+    public async Task There_are_no_groups_if_they_are_off()
     {
         var options = ScenarioCluster.Options;
         await using var cluster = await ScenarioCluster.StartAsync(_ =>
-            isOff
-                ? options with
-                {
-                    Transactions = options.Transactions with { GroupCommit = TimeSpan.Zero },
-                }
-                : options with
-                {
-                    Maintenance = options.Maintenance with { PostponesUpgrade = true },
-                }
+            options with
+            {
+                Transactions = options.Transactions with { GroupCommit = TimeSpan.Zero },
+            }
         );
 
         var results = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => AppendAsync(cluster[1])));
@@ -233,7 +226,10 @@ public sealed class CommitGroupTests
         Failed(await member.CommitAsync(_limit, default)).Should().Be(TransactionJournal.Differs);
 
         Done(await commit);
-        cluster.Messages.Count(message => message.Contains("until a comparison has a verdict")).Should().Be(2, "both nodes suspect it");
+
+        // The next write waits for the comparison, and its client notices nothing else.
+        (await cluster.InsertAsync(2, "next")).Should().BeOfType<WriteResult.Done>();
+        cluster.Network.Sent.Should().Contain(letter => letter.Message is ComparisonReply);
     }
 
     [Scenario]

@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
@@ -16,7 +17,7 @@ public sealed class HealingTests
     [InlineData("UPDATE t SET n = n", 1)]
     [InlineData("UPDATE t SET n = n", 0)]
     [InlineData(null, 1)]
-    public async Task A_changed_file_and_its_copy_do_not_outvote_a_good_one(string? write, int verifyHours)
+    public async Task The_good_file_is_in_quarantine_if_a_changed_file_and_its_copy_replace_it(string? write, int verifyHours)
     {
         var maintenance = Options.Maintenance with { VerifyInterval = TimeSpan.FromHours(verifyHours) };
         await using var cluster = await StartAsync(Options with { Maintenance = maintenance });
@@ -33,14 +34,14 @@ public sealed class HealingTests
         await WriteAsync(cluster, 0, "c", count: 30);
 
         await cluster.StartAsync(1);
-        await Task.Delay(TimeSpan.FromSeconds(20), cluster.Time);
 
-        cluster.QuarantineFiles(1).Should().BeEmpty();
-        cluster.Network.Sent.Should().NotContain(letter => letter.From == 1 && letter.Message is SnapshotRequest);
-        cluster.Messages.Should().ContainMatch(write is null ? "*found no majority*" : "*is undecided*--keep NODE --database a*");
-        await WriteAsync(cluster, 1, "b");
-        (await cluster[1].Verifications.KeepAsync("a", Caller.Node, default)).Should().BeOfType<VerifyAnswer.Done>();
-        await RequireHealedAsync(cluster, "a", 50);
+        // A copy counts as a replica (ADR 9), so the operator needs the file in quarantine.
+        await cluster.UntilAsync(
+            () => cluster.QuarantineFiles(1).Length > 0 && cluster[1].Monitor.View.Repair is null,
+            "node 1 has a copy"
+        );
+        using var kept = PlainSqlite.Open(cluster.QuarantineFiles(1).Single(file => Path.GetFileName(file) == "a.db"));
+        PlainSqlite.Texts(kept, "SELECT CAST(n AS TEXT) FROM t").Should().Equal("50");
     }
 
     [Scenario]
@@ -71,14 +72,14 @@ public sealed class HealingTests
     }
 
     [Scenario]
-    public async Task Only_the_disputed_database_waits_for_the_third_vote()
+    public async Task Only_the_differing_database_waits_for_the_third_voter()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);
         await Task.WhenAll(cluster.StopAsync(1), cluster.StopAsync(2));
         cluster.Tamper(1, "INSERT INTO t VALUES (-1)", "a");
         await cluster.StartAsync(1);
         await WriteAsync(cluster, 0, "a");
-        await cluster.UntilAsync(() => cluster[0].Monitor.View.Repair is { Databases: ["a"] }, "the leader's file is disputed");
+        await AwaitAlarmAsync(cluster, "a");
 
         await WriteAsync(cluster, 1, "b", count: 30);
         (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.Done>();
@@ -119,59 +120,6 @@ public sealed class HealingTests
         await RecreateAsync(cluster, "a");
 
         await RequireHealedAsync(cluster, "a", 0);
-    }
-
-    [ScenarioTheory]
-    [Trait("Suite", "extended")]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task New_content_does_not_inherit_the_dispute_about_the_old(bool drops)
-    {
-        await using var cluster = await StartWithChangedFileAsync();
-        cluster.Network.Drop(letter => letter.From == 2 && letter.Message is ReplayVote);
-        await WriteAsync(cluster, 0, "a");
-        await cluster.UntilAsync(() => cluster[0].Monitor.View.Repair is { Databases: ["a"] }, "the leader's file is disputed");
-
-        await (drops ? RecreateAsync(cluster, "a") : RestoreAsync(cluster, "c", "a"));
-
-        // Node 1 repeats its vote about the old content for some seconds.
-        for (var i = 0; i < 50; i++)
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(100), cluster.Time);
-            cluster[0].Monitor.View.Repair.Should().BeNull();
-        }
-
-        await RequireHealedAsync(cluster, "a", 0);
-    }
-
-    [ScenarioTheory]
-    [Trait("Suite", "extended")]
-    [InlineData(true, false)]
-    [InlineData(true, true)]
-    [InlineData(false, false)]
-    [InlineData(false, true)]
-    public async Task A_late_verdict_on_the_old_content_does_not_discard_the_new(bool drops, bool isOperatorsChoice)
-    {
-        await using var cluster = await StartWithChangedFileAsync();
-        await cluster.SettleAsync();
-        var verdicts = cluster.Network.Hold(letter => letter.To == 1 && letter.Message is VerificationNotice);
-        var verified = await (
-            isOperatorsChoice
-                ? cluster[0].Verifications.KeepAsync("a", Caller.Node, default)
-                : cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default)
-        );
-        verified.Should().BeOfType<VerifyAnswer.Done>().Which.Result.HasFindings.Should().BeTrue();
-        await (drops ? RecreateAsync(cluster, "a") : RestoreAsync(cluster, "c", "a"));
-        await cluster.SettleAsync();
-        var earlierCount = CountRequests();
-
-        verdicts.Release();
-
-        await cluster.UntilAsync(() => CountRequests() > earlierCount, "node 1 has its new content compared");
-        await RequireHealedAsync(cluster, "a", 0);
-        cluster.QuarantineFiles(1).Should().BeEmpty();
-
-        int CountRequests() => cluster.Network.Sent.Count(letter => letter.From == 1 && letter.Message is VerificationRequest);
     }
 
     [ScenarioTheory]
@@ -296,12 +244,12 @@ public sealed class HealingTests
         cluster.Tamper(1, "INSERT INTO t VALUES (-1)", "a");
         await cluster.StartAsync(1);
         await WriteAsync(cluster, 0, "a");
-        await cluster.UntilAsync(() => cluster[1].Monitor.View.Repair is not null, "node 1 waits for the voters");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.Repair is not null, "node 1 has marked its file");
         await cluster.CrashAsync(0);
 
         (await cluster[1].Verifications.KeepAsync("a", Caller.Node, default)).Should().BeOfType<VerifyAnswer.NotDone>();
 
-        cluster[1].Monitor.View.Repair!.Reason.Should().Contain("differs from the leader's");
+        cluster[1].Monitor.View.Repair!.Reason.Should().Contain("has another result than on the leader");
     }
 
     [ScenarioTheory]

@@ -188,13 +188,7 @@ public sealed class InternalErrorTests
         await Task.Delay(TimeSpan.FromSeconds(6), cluster.Time);
         cluster.Machines[0].Clock.Reading = null;
 
-        // Of two voters, the master has already copied the other one's file, because its bug explains the difference.
-        if (size == 3)
-        {
-            CodeOf(await TryRestoreAsync(cluster, "c", "a")).Should().Be(FailureCode.Repairing);
-            await cluster.StartAsync(2);
-        }
-
+        // The master copies the other voter's file, because its bug explains the difference.
         await RequireHealedAsync(cluster, "a", 1);
         await RestoreAsync(cluster, "c", "a");
         await write();
@@ -244,17 +238,19 @@ public sealed class InternalErrorTests
 
     [Scenario]
     [Trait("Suite", "extended")]
-    public async Task A_bug_while_the_leader_is_overruled_stops_the_database_until_a_restart()
+    public async Task A_bug_at_the_second_execution_of_an_entry_stops_the_database_until_it_has_a_copy()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options);
-        await StopAllAsync(cluster, node => cluster.Tamper(node, $"DELETE FROM t WHERE {node} = 0", "a"));
+        await StopAllAsync(cluster, node => cluster.Tamper(node, $"DELETE FROM t WHERE {node} = 2", "a"));
         await StartAllAsync(cluster);
-        BreakOpening(cluster, 2, "Overrule");
-        await WriteAsync(cluster, 0, "a");
-        await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair?.Reason.Contains("A bug") == true, "node 2 has stopped it");
-        await WriteAsync(cluster, 2, "b");
-        cluster.Machines[2].Clock.Reading = null;
-        await RestartAllAsync(cluster);
+        Break(cluster, 2, typeof(DifferingEntries), method: "TryCommit");
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
+        {
+            await WriteAsync(cluster, 0, "a");
+            await cluster.UntilAsync(() => cluster[2].Monitor.View.Repair?.Reason.Contains("A bug") == true, "node 2 has stopped it");
+            await WriteAsync(cluster, 2, "b");
+        }
+
         await RequireHealedAsync(cluster, "a", 1);
     }
 

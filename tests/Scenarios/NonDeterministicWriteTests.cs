@@ -1,8 +1,11 @@
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
-using DistDb.Node.Raft;
-using DistDb.Node.Replication.Members;
+using DistDb.Node.Database.Files;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Status;
+using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.TenantCluster;
@@ -18,145 +21,340 @@ public sealed class NonDeterministicWriteTests
     [ScenarioTheory]
     [InlineData(2, Tie)]
     [InlineData(3, Tie)]
-    public Task Repeated_writes_need_no_operator(int size, string sql) => RepeatAsync(size, sql);
-
-    [ScenarioTheory]
-    [Trait("Suite", "extended")]
-    [InlineData(3, "UPDATE t SET n = 10 * calls() + machine()")]
-    [InlineData(3, "UPDATE t SET n = 100 + (machine() = 0)")]
     [InlineData(4, "UPDATE t SET n = 100 + machine() % 2")]
-    [InlineData(5, Tie)]
-    public Task Repeated_writes_need_no_operator_however_the_nodes_are_split(int size, string sql) => RepeatAsync(size, sql);
-
-    [Scenario]
-    public async Task Nodes_that_wait_for_a_copy_stay_ready_and_back_up_the_other_databases()
+    public async Task They_raise_an_alarm_for_their_database_alone(int size, string sql)
     {
-        await using var cluster = await StartAsync(hasExtension: true);
-        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
-        {
-            await LoseTieAsync(cluster);
-            await WriteAsync(cluster, 1, "a");
-            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
+        await using var cluster = await StartAsync(size: size, hasExtension: true);
+        var term = cluster[0].Monitor.View.Term;
 
-            cluster.Running.SelectMany(node => Enum.GetValues<ReadinessAspect>().Select(node.Readiness.ProblemWith)).Should().AllBe(null);
-            (await BackUpAsync(cluster, 0)).Should().BeEmpty();
-            (await BackUpAsync(cluster, 1)).Should().Equal("b");
-            var whole = await cluster[1].Backups.BackUpAsync(name: null, isStrong: true, cluster.Folder, default);
-            whole.Failure!.Detail.Should().Contain("\"b\"").And.Contain("partial=true");
-            cluster[1].Monitor.View.LastDivergence.Should().BeEquivalentTo(new { Database = "b", MayBeNonDeterministic = true });
-            cluster[1].Monitor.View.LastDivergence!.Reason.Should().Contain("machine()");
+        // The marks alone rule out a majority, so the alarm needs no comparison.
+        using (cluster.Network.Drop(letter => letter.Message is ComparisonReply))
+        {
+            await DoAsync(cluster, 0, "b", sql);
+            (await AwaitAlarmAsync(cluster, "b")).Should().Contain("machine()");
         }
 
+        await OutrunAsync(cluster);
+        await Task.Delay(TimeSpan.FromSeconds(15), cluster.Time);
+
+        cluster.Running.SelectMany(node => Enum.GetValues<ReadinessAspect>().Select(node.Readiness.ProblemWith)).Should().AllBe(null);
+        cluster.Running.Should().OnlyContain(node => node.Monitor.View.Term == term && cluster.QuarantineFiles(node.Id.Value).Length == 0);
+        (await BackUpAsync(cluster, 0)).Should().Equal("b");
+        (await BackUpAsync(cluster, 1)).Should().Equal("b");
+        var leased = await cluster[0]
+            .Reads.QueryAsync("b", ScenarioCluster.Sql("SELECT 1"), ReadConsistency.Leased, new(TimeSpan.FromSeconds(5)), default);
+        leased.Should().BeOfType<QueryResult.NotDone>().Which.Failure.Should().Be(Alarm.RefusalOf("b"));
+        await KeepAsync(cluster, 0, "b");
         await RequireHealedAsync(cluster, "b", 100);
     }
 
-    [ScenarioTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task The_database_survives_the_loss_of_the_only_file_that_has_won_a_tie(bool restartsOthers)
+    [Scenario]
+    public async Task Nodes_that_agree_by_chance_cause_few_copies_and_no_election()
     {
         await using var cluster = await StartAsync(hasExtension: true);
-        await DoAsync(cluster, 0, "b", "CREATE TABLE earlier AS SELECT 'acknowledged' AS note");
+        var (term, acknowledgedCount) = (cluster[0].Monitor.View.Term, 0);
 
-        // With the whole log, node 0 could compute the lost file again, which the next test covers.
-        await OutrunAsync(cluster);
-        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
+        for (var count = 0; count < 50; count++)
         {
-            await LoseTieAsync(cluster);
-            await cluster.CrashAsync(0);
+            var result = await cluster[0].WriteAsync("b", [ScenarioCluster.Sql("INSERT INTO t VALUES (coin())")], false, null, default);
+            acknowledgedCount += result is WriteResult.Done ? 1 : 0;
+            await WriteAsync(cluster, count % 3, "a");
+            await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
         }
 
-        cluster.Wipe(0);
-        foreach (var node in restartsOthers ? [1, 2] : Array.Empty<int>())
-        {
-            await cluster.CrashAsync(node);
-            await cluster.StartAsync(node);
-        }
-
-        await cluster.StartAsync(0);
-        await cluster.ElectAsync(1);
-
-        await RequireHealedAsync(cluster, "b", 101);
-        await DoAsync(cluster, 0, "b", "UPDATE earlier SET note = 'still there'");
+        await AwaitAlarmAsync(cluster, "b");
+        cluster[0].Monitor.View.Term.Should().Be(term);
+        cluster.Messages.Count(message => message.Contains("the copy is installed")).Should().BeLessThan(acknowledgedCount);
+        await KeepAsync(cluster, 0, "b");
+        await DoAsync(cluster, 0, "b", "CREATE TABLE counted AS SELECT count(*) - 1 AS n FROM t");
+        await DoAsync(cluster, 0, "b", "DELETE FROM t");
+        await DoAsync(cluster, 0, "b", "INSERT INTO t SELECT n FROM counted");
+        await RequireHealedAsync(cluster, "b", acknowledgedCount);
     }
 
     [ScenarioTheory]
-    [InlineData(0)]
-    [InlineData(7)] // By then, the others have forgotten its earlier vote.
-    public async Task A_winner_that_has_lost_its_disk_and_replays_the_recorded_result_as_a_learner_ends_the_tie_again(int lateSeconds)
+    [InlineData(0, 1)]
+    [InlineData(100, 3)]
+    public async Task Coins_lose_no_acknowledged_write(int pauseMs, int nodeCount)
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        var (term, acknowledgedCount) = (cluster[0].Monitor.View.Term, 0);
+        for (var count = 0; count < 60; count++)
+        {
+            var result = await cluster[count % nodeCount]
+                .WriteAsync("b", [ScenarioCluster.Sql("INSERT INTO t VALUES (coin())")], false, null, default);
+            acknowledgedCount += result is WriteResult.Done ? 1 : 0;
+            await Task.Delay(TimeSpan.FromMilliseconds(pauseMs), cluster.Time);
+        }
+
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+        await (cluster[0].Monitor.View.Alarms.Count > 0 ? KeepAsync(cluster, 0, "b") : Task.CompletedTask);
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+
+        cluster[0].Monitor.View.Term.Should().Be(term);
+        var rows = await ValuesAsync(cluster, 0, "SELECT n FROM t");
+        rows.Count.Should().BeGreaterThan(acknowledgedCount);
+        (await ValuesAsync(cluster, 1, "SELECT n FROM t")).Should().Equal(rows);
+        (await ValuesAsync(cluster, 2, "SELECT n FROM t")).Should().Equal(rows);
+    }
+
+    [Scenario]
+    public async Task A_tenant_cannot_cause_copies_and_verifications_without_pause()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+
+        for (var count = 0; count < 100; count++)
+        {
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = n + 1 + (machine() = 2)");
+            await Task.Delay(TimeSpan.FromMilliseconds(300), cluster.Time);
+        }
+
+        cluster.Messages.Count(message => message.Contains("the copy is installed")).Should().BeInRange(2, 6);
+        cluster.Messages.Count(message => message.Contains("Verified ")).Should().BeLessThan(15, "each of three nodes logs each one");
+    }
+
+    [Scenario]
+    [Trait("Suite", "extended")]
+    public async Task An_alarm_that_follows_a_repair_causes_no_endless_verifications_of_all_databases()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        using (var requests = cluster.Network.Hold(letter => letter is { From: 2, Message: ForwardedWrite }))
+        {
+            var copyCount = Count("the copy is installed");
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = 1 + (machine() = 2)");
+            await cluster.UntilAsync(() => Count("the copy is installed") > copyCount, "node 2 has a copy");
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + machine()");
+            await AwaitAlarmAsync(cluster, "b");
+            requests.Release();
+        }
+
+        await DelayAsync(30);
+        var before = Count("Verified ");
+        await DelayAsync(90);
+        Count("Verified ").Should().Be(before);
+
+        int Count(string text) => cluster.Messages.Count(message => message.Contains(text));
+        Task DelayAsync(int seconds) => Task.Delay(TimeSpan.FromSeconds(seconds), cluster.Time);
+    }
+
+    [Scenario]
+    public async Task A_file_with_a_damaged_page_is_not_kept_at_the_cost_of_all_others()
     {
         await using var cluster = await StartAsync(ScenarioCluster.Options, hasExtension: true);
-        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
-        {
-            await LoseTieAsync(cluster);
-            await cluster.CrashAsync(0);
-        }
+        await DoAsync(cluster, 0, "b", "CREATE TABLE s AS SELECT 'it is ' || 'good' AS v");
+        await DoAsync(cluster, 0, "b", "CREATE INDEX i ON s(v)");
+        await DoAsync(cluster, 0, "b", Tie);
+        await AwaitAlarmAsync(cluster, "b");
+        var path = cluster.FolderOf(0).DatabasePath("b");
+        await ChangeStoppedAsync(cluster, 0, () => FilePages.Replace(path, "it is good", "it is evil", RootOf(path, "i")));
 
-        cluster.Wipe(0);
-        await cluster.ElectAsync(1);
-        await WriteAsync(cluster, 1, "a", count: MembershipPolicy.PromotionLagMax);
+        (await cluster[0].Verifications.KeepAsync("b", Caller.Node, default)).Should().BeOfType<VerifyAnswer.NotDone>();
 
-        // It stays a learner while the leader takes it to be far behind.
-        using (cluster.Network.Drop(letter => letter is { From: 0, Raft: AppendEntriesAccepted }))
-        {
-            var entries = cluster.Network.Hold(letter => letter is { To: 0, Raft: AppendEntries { Entries.Count: > 0 } });
-            await cluster.StartAsync(0);
-            await Task.Delay(TimeSpan.FromSeconds(lateSeconds), cluster.Time);
-            entries.Release();
-            await cluster.UntilAsync(() => cluster.Messages.Count(IsEndOfTie) == 2, "node 0 has ended the tie again");
-            cluster[1].Topology.Membership.IsVoter(new(0)).Should().BeFalse();
-        }
-
-        await RequireHealedAsync(cluster, "b", 100);
+        await cluster.SettleAsync();
+        Enumerable.Range(0, 3).SelectMany(cluster.QuarantineFiles).Should().BeEmpty();
+        await KeepAsync(cluster, 1, "b");
+        await RequireHealedAsync(cluster, "b", 101);
     }
 
     [Scenario]
-    [Trait("Suite", "extended")]
-    public async Task A_survivor_does_not_wait_for_ever_for_a_read_replica_that_never_answers()
+    public async Task Repeated_repairs_do_not_make_a_node_give_up()
     {
         await using var cluster = await StartAsync(hasExtension: true);
-        await cluster.JoinAsync(3, isReadReplica: true);
-        await cluster.UntilAsync(() => cluster[3].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
-        using var answers = cluster.Network.Drop(letter => letter is { From: 3, Message: ReplayVote });
-        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
+
+        for (var count = 0; count < 6; count++)
         {
-            await DoAsync(cluster, 0, "b", Tie);
-            await cluster.UntilAsync(() => cluster[1].Replica.Health.Of("b").IsSuperseded, "node 1 has lost the tie");
-            await cluster.StopAsync(0);
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = n + 1 + (machine() = 2)");
+            await cluster.UntilAsync(
+                () => cluster.Messages.Count(message => message.Contains("the copy is installed")) > count,
+                "node 2 has a copy"
+            );
         }
 
-        cluster.DeleteDatabase(0, "b");
-        await cluster.StartAsync(0);
+        await RequireHealedAsync(cluster, "b", 6);
+    }
 
-        await cluster.UntilAsync(() => cluster.Messages.Any(message => message.Contains("No node is left that has")), "a survivor has won");
+    [Scenario]
+    public async Task Marks_and_alarms_survive_restarts_and_a_marked_leader_refuses_writes()
+    {
+        await using var cluster = await StartWithAlarmAsync();
+        await OutrunAsync(cluster);
+
+        await StopAllAsync(cluster, _ => { });
+        await StartAllAsync(cluster);
+        await cluster.ElectAsync(1);
+
+        cluster.Running.Select(node => node.Replica.Health.Of("b").Mark is not null).Should().Equal(false, true, true);
+        var write = await cluster[0].WriteAsync("b", [ScenarioCluster.Sql("UPDATE t SET n = 0")], false, null, default);
+        write.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Should().Be(Alarm.RefusalOf("b"));
+        await KeepAsync(cluster, 2, "b");
+        await RequireHealedAsync(cluster, "b", 102);
     }
 
     [ScenarioTheory]
-    [Trait("Suite", "extended")]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_open_vote_does_not_hold_back_the_log_and_ends_when_the_last_voter_returns(bool restartsFollower)
+    public async Task An_absent_node_follows_the_operators_choice(bool missesEntry)
     {
-        await using var cluster = await StartAsync(hasExtension: true);
+        await using var cluster = await StartWithAlarmAsync();
         await cluster.CrashAsync(2);
-        await DoAsync(cluster, 0, "b", Tie);
-        var index = cluster[0].Monitor.View.LastLogIndex;
-        await WriteAsync(cluster, 1, "a", count: 3);
-        (await BackUpAsync(cluster, 1)).Should().Equal("b");
-
-        await cluster.UntilAsync(() => cluster[1].Monitor.View.AppliedIndex > index, "node 1 has passed the entry");
-
-        cluster.Running.Should().OnlyContain(node => node.Readiness.IsReady);
-        (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.NotDone>();
-        if (restartsFollower)
-        {
-            await cluster.StopAsync(1);
-            await cluster.StartAsync(1);
-            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
-        }
+        await KeepAsync(cluster, 1, "b");
+        await RequireHealedAsync(cluster, "b", 101);
+        await (missesEntry ? OutrunAsync(cluster) : Task.CompletedTask);
 
         await cluster.StartAsync(2);
+
+        await RequireHealedAsync(cluster, "b", 101);
+    }
+
+    [ScenarioTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_drop_or_a_restore_ends_the_alarm_and_a_late_verdict_is_refused(bool drops)
+    {
+        await using var cluster = await StartWithAlarmAsync();
+        var comparedAt = cluster[0].Monitor.View.LastLogIndex.Value;
+
+        await (drops ? RecreateAsync(cluster, "b") : RestoreAsync(cluster, "c", "b"));
+
+        await RequireRefusedAsync(cluster, new RepairOperation("b", comparedAt) { Replaced = [0] });
+        await RequireRefusedAsync(cluster, new AlarmOperation("b", comparedAt, comparedAt, "It is late."));
+        await RequireHealedAsync(cluster, "b", 0);
+        Enumerable.Range(0, 3).SelectMany(cluster.QuarantineFiles).Should().BeEmpty();
+    }
+
+    [Scenario]
+    public async Task A_repair_is_refused_if_its_comparison_precedes_an_alarm_or_another_repair()
+    {
+        await using var cluster = await StartWithAlarmAsync();
+        var alarmAt = cluster[0].Monitor.View.Alarms["b"].Index;
+        await RequireRefusedAsync(cluster, new RepairOperation("b", alarmAt - 1) { Replaced = [1] });
+
+        await KeepAsync(cluster, 1, "b");
+
+        await RequireRefusedAsync(cluster, new RepairOperation("b", alarmAt + 1) { Replaced = [1] });
+        await RequireHealedAsync(cluster, "b", 101);
+    }
+
+    [Scenario]
+    public async Task A_repair_clears_no_mark_that_is_newer_than_its_comparison()
+    {
+        await using var cluster = await StartAsync(ScenarioCluster.Options, hasExtension: true);
+        using var reports = cluster.Network.Drop(letter => letter is { From: 2, Message: NodeReport });
+        var compared = await DifferAsync();
+        var comparedAt = cluster[0].Monitor.View.LastLogIndex.Value;
+        var newer = await DifferAsync();
+
+        await ChangeAsync(cluster, new RepairOperation("b", comparedAt) { ClearedMarks = [compared] });
+
+        await cluster.SettleAsync();
+        cluster[2].Replica.Health.Of("b").Mark!.Id.Should().Be(newer);
+
+        async Task<ulong> DifferAsync()
+        {
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = n + 1 + (machine() = 2)");
+            await cluster.SettleAsync();
+            return cluster[2].Replica.Health.Of("b").Mark!.Id;
+        }
+    }
+
+    [Scenario]
+    public async Task A_new_node_copies_a_marked_file_if_there_is_no_other()
+    {
+        await using var cluster = await StartWithAlarmAsync();
+        await OutrunAsync(cluster);
+        await cluster.CrashAsync(0);
+        cluster.Wipe(0);
+        await cluster.ElectAsync(1);
+
+        await cluster.StartAsync(0);
+
+        await cluster.UntilAsync(
+            () => cluster[0].Readiness.IsReady && cluster[0].Replica.Databases.Missing.All.IsEmpty,
+            "it has all databases"
+        );
+        cluster[0].Replica.Health.Of("b").Mark.Should().NotBeNull("a copy keeps the mark");
+        await OutrunAsync(cluster);
+        (await AwaitAlarmAsync(cluster, "b")).Should().Contain("machine()");
+        await KeepAsync(cluster, 2, "b");
+        await RequireHealedAsync(cluster, "b", 102);
+    }
+
+    [Scenario]
+    public async Task The_other_files_are_in_quarantine_if_the_chosen_one_is_lost_before_their_copies()
+    {
+        await using var cluster = await StartWithAlarmAsync();
+        using (cluster.Network.Drop(letter => letter.Message is SnapshotChunk))
+        {
+            await KeepAsync(cluster, 2, "b");
+            await cluster.SettleAsync();
+            await cluster.StopAsync(2);
+        }
+
+        cluster.DeleteDatabase(2, "b");
+        await cluster.StartAsync(2);
+        await cluster.SettleAsync();
+
+        // An import needs a single file, so it is read with its write-ahead log first.
+        var path = Path.Combine(cluster.Folder, "rescued.db");
+        using (
+            var quarantined = PlainSqlite.Open(cluster.QuarantineFiles(1).Single(file => file.EndsWith("b.db", StringComparison.Ordinal)))
+        )
+        {
+            PlainSqlite.Run(quarantined, $"VACUUM INTO '{path}'");
+        }
+
+        ImportedFile.Prepare(path, foreignKeys: true, cluster[0].Databases.Extensions, [], default).Should().BeNull();
+        (await cluster[0].Loader.LoadAsync(path, "b", replaces: true, foreignKeys: true, Caller.Node, null, default))
+            .Should()
+            .BeOfType<WriteResult.Done>();
+        await RequireHealedAsync(cluster, "b", 101);
+    }
+
+    [ScenarioTheory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task A_read_replica_never_counts_and_is_repaired(int voterCount)
+    {
+        await using var cluster = await StartAsync(size: voterCount, hasExtension: true);
+        await cluster.JoinAsync(voterCount, isReadReplica: true);
+        await cluster.UntilAsync(() => cluster[voterCount].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
+
+        await DoAsync(cluster, 0, "b", $"UPDATE t SET n = 100 + (machine() = {voterCount})");
+
         await RequireHealedAsync(cluster, "b", 100);
+        cluster.Messages.Should().NotContain(message => message.Contains("Alarm"));
+        var kept = await cluster[voterCount].Verifications.KeepAsync("b", Caller.Node, default);
+        kept.Should().BeOfType<VerifyAnswer.NotDone>().Which.Failure.Detail.Should().Contain("not a voter");
+    }
+
+    [Scenario]
+    public async Task An_alarm_ends_the_transaction_that_has_the_write_lock()
+    {
+        await using var cluster = await StartAsync(hasExtension: true);
+        var (limit, options) = (
+            TimeSpan.FromSeconds(30),
+            new TransactionOptions
+            {
+                Database = "b",
+                Mode = TransactionMode.Immediate,
+                Client = "127.0.0.1",
+            }
+        );
+        using var transaction = cluster[1].Transactions.Open(options, out _)!;
+        (await transaction.BeginAsync(limit, default)).Should().BeNull();
+        (await transaction.RunAsync(ScenarioCluster.Sql("UPDATE t SET n = 5"), limit, default)).Failure.Should().BeNull();
+        using (cluster.Network.Drop(letter => letter.Message is ComparisonReply))
+        {
+            await ChangeAsync(
+                cluster,
+                new AlarmOperation("b", cluster[0].Monitor.View.LastLogIndex.Value, Since: 1, "A test has raised it.")
+            );
+
+            (await transaction.CommitAsync(limit, default)).Should().BeOfType<WriteResult.NotDone>();
+        }
+
+        // The comparison finds equal files, and ends the alarm.
+        await RequireHealedAsync(cluster, "b", 0);
     }
 
     [Scenario]
@@ -175,130 +373,21 @@ public sealed class NonDeterministicWriteTests
         await cluster.UntilAsync(() => cluster.Running.All(node => node.Monitor.View.FirstLogIndex > last), "the logs are truncated");
     }
 
-    [Scenario]
-    public async Task A_node_that_has_abstained_does_not_install_an_older_copy_that_was_on_its_way()
+    /// <summary>Node 0 has the only unmarked file of <c>b</c>. Each node's row is 100 plus its id.</summary>
+    private static async Task<ScenarioCluster> StartWithAlarmAsync()
     {
-        await using var cluster = await StartAsync(hasExtension: true);
-        var chunks = cluster.Network.Hold(letter => letter is { To: 2, Message: SnapshotChunk });
-        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 1 + (machine() = 2)");
-        await cluster.UntilAsync(() => chunks.Count > 0, "node 2 has lost the vote, and its copy is on its way");
-        var lost = cluster[2].Monitor.View.LastDivergence!.Index;
-        var hasAbstained = false;
-        cluster.Network.Sending += letter => hasAbstained |= letter is { From: 2, Message: ReplayVote { Kind: VoteKind.NoFile } };
-
-        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() > 0)");
-        await cluster.UntilAsync(() => hasAbstained, "node 2 has abstained");
-        chunks.Release();
-
-        await RequireHealedAsync(cluster, "b", 100);
-        cluster[2].Monitor.View.LastDivergence!.Index.Should().Be(lost, "node 2 must not execute the second write");
-    }
-
-    [Scenario]
-    public async Task A_node_that_requests_a_copy_in_vain_does_not_keep_a_vote_open()
-    {
-        await using var cluster = await StartAsync(hasExtension: true);
-        await cluster.StopAsync(2);
-        cluster.DeleteDatabase(2, "b");
-        using var offers = cluster.Network.Drop(letter => letter is { To: 2, Message: SnapshotOffer });
-        await cluster.StartAsync(2);
-        await cluster.UntilAsync(() => offers.Count > 0, "node 2 requests a copy");
-
-        // Without their reports, node 2 still takes its peers for donors.
-        using var reports = cluster.Network.Drop(letter => letter is { To: 2, Message: NodeReport });
-
+        var cluster = await StartAsync(hasExtension: true);
         await DoAsync(cluster, 0, "b", Tie);
-
-        await cluster.UntilAsync(() => cluster.Messages.Any(IsEndOfTie), "the vote has ended", TimeSpan.FromSeconds(2));
+        await AwaitAlarmAsync(cluster, "b");
+        return cluster;
     }
 
-    [ScenarioTheory]
-    [InlineData(2)]
-    [InlineData(3)]
-    public async Task A_read_replica_yields_if_too_few_voters_have_executed_the_entry_for_a_majority(int voterCount)
-    {
-        await using var cluster = await StartAsync(size: voterCount, hasExtension: true);
-        await cluster.JoinAsync(voterCount, isReadReplica: true);
-        await cluster.UntilAsync(() => cluster[voterCount].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
-        using (cluster.Network.Drop(letter => letter is { From: 1, Message: SnapshotRequest }))
-        {
-            await DoAsync(cluster, 0, "b", "UPDATE t SET n = 1 + (machine() = 1)");
-            await cluster.UntilAsync(() => cluster[1].Replica.Health.Of("b").IsSuperseded, "node 1 has lost the vote");
-            await (voterCount == 3 ? cluster.CrashAsync(2) : Task.CompletedTask);
-            await DoAsync(cluster, 0, "b", $"UPDATE t SET n = 100 + (machine() = {voterCount})");
-
-            // Longer than the replica waits for a silent voter.
-            await Task.Delay(TimeSpan.FromSeconds(12), cluster.Time);
-        }
-
-        await RequireHealedAsync(cluster, "b", 100);
-    }
-
-    [Scenario]
-    public async Task A_node_that_has_ended_a_tie_while_the_others_found_a_majority_needs_only_one_copy()
-    {
-        await using var cluster = await StartAsync(hasExtension: true);
-        using var others = cluster.Network.Hold(letter => letter is { To: 0, Message: ReplayVote } or { Message: SnapshotChunk });
-        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() = 0)");
-        await cluster.UntilAsync(
-            () => cluster.Messages.Count(message => message.Contains("a majority observed the same result")) == 2,
-            "the followers have overruled the leader"
-        );
-
-        // Node 0 gets the votes as they were just before a comparison confirmed that one follower's file is more than a copy.
-        foreach (var letter in others.Matched.Where(letter => letter.Message is ReplayVote).DistinctBy(letter => letter.From).ToList())
-        {
-            cluster.Network.Inject(letter with { Message = (ReplayVote)letter.Message with { Origin = 1, IsDecided = false } });
-        }
-
-        await cluster.UntilAsync(() => cluster.Messages.Any(IsEndOfTie), "node 0 has ended the tie");
-        others.Release();
-        await Task.Delay(TimeSpan.FromSeconds(10), cluster.Time);
-
-        cluster.Messages.Count(message => message.Contains("the copy is installed")).Should().Be(1);
-        await RequireHealedAsync(cluster, "b", 100);
-    }
-
-    [Scenario]
-    public async Task A_vote_ends_with_the_drop_of_its_database()
-    {
-        await using var cluster = await StartAsync(hasExtension: true);
-        await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() = 0)");
-        await RequireHealedAsync(cluster, "b", 100);
-
-        await ChangeAsync(cluster, new DropDatabaseOperation("b", IfExists: false));
-
-        await RequireHealedAsync(cluster, "a", 0);
-    }
-
-    private static bool IsEndOfTie(string message) => message.Contains("the leader recorded wins");
-
-    private static async Task RepeatAsync(int size, string sql)
-    {
-        await using var cluster = await StartAsync(size: size, hasExtension: true);
-        for (var count = 0; count < 6; count++)
-        {
-            await cluster[0].WriteAsync("b", [ScenarioCluster.Sql(sql)], false, null, default);
-            await WriteAsync(cluster, count % size, "a");
-            await cluster.UntilAsync(
-                () => cluster.Running.All(node => node.Monitor.View.Repair is null) && cluster.IsSettled(),
-                "the nodes have settled the write"
-            );
-        }
-
-        await DoAsync(cluster, 1, "b", "UPDATE t SET n = 1");
-        await RequireHealedAsync(cluster, "b", 1);
-        cluster.Messages.Should().NotContain(message => message.Contains("stopped repairing"));
-    }
-
-    private static async Task LoseTieAsync(ScenarioCluster cluster)
-    {
-        await DoAsync(cluster, 0, "b", Tie);
-        await cluster.UntilAsync(
-            () => cluster.Running.Skip(1).All(node => node.Replica.Health.Of("b").IsSuperseded),
-            "both followers have lost the tie"
-        );
-    }
+    private static async Task RequireRefusedAsync(ScenarioCluster cluster, VerdictOperation verdict) =>
+        (await cluster[0].Writes.SubmitAsync(verdict, Caller.Node, default))
+            .Should()
+            .BeOfType<WriteResult.NotDone>()
+            .Which.Failure.Code.Should()
+            .Be(FailureCode.Conflict);
 
     /// <summary>Backs up all databases of a node, and returns the gaps.</summary>
     private static async Task<List<string>> BackUpAsync(ScenarioCluster cluster, int node)

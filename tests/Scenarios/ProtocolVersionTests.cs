@@ -174,7 +174,7 @@ public sealed class ProtocolVersionTests
     public void New_operations_declare_their_protocol_version() =>
         typeof(Operation)
             .Assembly.GetTypes()
-            .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType != t)
+            .Where(t => t.IsSubclassOf(typeof(Operation)) && t.GetProperty(nameof(Operation.Protocol))!.DeclaringType == typeof(Operation))
             .Should()
             .HaveCount(13, "the oldest version has these, and older nodes would stop at any other");
 

@@ -105,12 +105,50 @@ internal static class TenantCluster
         cluster[node]
             .Reads.QueryAsync(database, ScenarioCluster.Sql("SELECT n FROM t"), new(IsStrong: true), new(TimeSpan.FromSeconds(5)), default);
 
+    /// <summary>Changes the files of a node while it is stopped. Node 0 leads afterwards.</summary>
+    public static async Task ChangeStoppedAsync(ScenarioCluster cluster, int node, Action change)
+    {
+        await cluster.SettleAsync();
+        await cluster.StopAsync(node);
+        change();
+        await cluster.StartAsync(node);
+        await cluster.ElectAsync(0);
+        await cluster.SettleAsync();
+    }
+
+    /// <summary>The first page of a table or index in a closed file.</summary>
+    public static int RootOf(string path, string name)
+    {
+        using var connection = PlainSqlite.Open(path);
+        return PlainSqlite.Read(connection, $"SELECT rootpage FROM sqlite_master WHERE name = '{name}'", row => row.GetInt32(0)).Single();
+    }
+
+    /// <summary>A local read of <c>b</c>.</summary>
+    public static async Task<List<long>> ValuesAsync(ScenarioCluster cluster, int node, string sql) =>
+        [
+            .. (await cluster[node].QueryAsync("b", ScenarioCluster.Sql(sql), false, default, default))
+                .Should()
+                .BeOfType<QueryResult.Done>()
+                .Subject.Rows.Rows.Select(row => row[0].Integer),
+        ];
+
+    /// <summary>Waits until all running nodes know that a database is under an alarm, and returns its reason.</summary>
+    public static async Task<string> AwaitAlarmAsync(ScenarioCluster cluster, string database)
+    {
+        await cluster.UntilAsync(() => cluster.Running.All(node => node.Monitor.View.Alarms.ContainsKey(database)), "there is an alarm");
+        return cluster.Running.First().Monitor.View.Alarms[database].Reason;
+    }
+
+    /// <summary>An operator chooses one node's file of a database.</summary>
+    public static async Task KeepAsync(ScenarioCluster cluster, int node, string database) =>
+        (await cluster[node].Verifications.KeepAsync(database, Caller.Node, default)).Should().BeOfType<VerifyAnswer.Done>();
+
     /// <summary>Waits until no running node has a suspect file, and requires the same single value on each.</summary>
     public static async Task RequireHealedAsync(ScenarioCluster cluster, string database, long value)
     {
         await Task.Delay(TimeSpan.FromSeconds(0.5), cluster.Time);
         await cluster.UntilAsync(
-            () => cluster.Running.All(node => node is { Monitor.View.Repair: null, Readiness.IsReady: true }),
+            () => cluster.Running.All(node => node is { Monitor.View: { Repair: null, Alarms.Count: 0 }, Readiness.IsReady: true }),
             "all nodes are healed"
         );
         foreach (var node in cluster.Running)

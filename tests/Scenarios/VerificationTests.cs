@@ -217,7 +217,7 @@ public sealed class VerificationTests
 
     [Scenario]
     [Trait("Suite", "extended")]
-    public async Task A_quick_check_does_not_clear_a_node_with_a_damaged_index()
+    public async Task A_damaged_index_that_a_quick_check_misses_is_reported_and_repaired_on_request()
     {
         await using var cluster = await StartWithTenantsAsync(_verified, count: 1);
         await DoAsync(cluster, "tenant0", "CREATE INDEX i ON t(a)");
@@ -236,16 +236,9 @@ public sealed class VerificationTests
         );
         var found = await VerifyAsync(cluster, 0);
         found.HealthOf(new(2)).Should().Be(ComparisonVerdict.Damaged);
-        await cluster.UntilAsync(() => !cluster[2].Replica.Health.IsTrusted("tenant0"), "node 2 has the result");
+        await Task.Delay(TimeSpan.FromSeconds(10), cluster.Time);
 
-        await cluster.CrashAsync(1);
-        await cluster.StartAsync(1);
-        await cluster.UntilAsync(
-            () => cluster[2].Monitor.View.Verification is { ChecksIndexes: false } v && v.FirstIndex > found.Index,
-            "a quick check"
-        );
-
-        cluster[2].Replica.Health.IsTrusted("tenant0").Should().BeFalse();
+        cluster.QuarantineFiles(2).Should().BeEmpty("the operator has asked for a report only");
         await VerifyAsync(cluster, 0, repairs: true);
         await WaitUntilHealedAsync(cluster, 2);
     }
@@ -289,8 +282,6 @@ public sealed class VerificationTests
             .Differences.Select(d => (d.Database, d.Table))
             .Should()
             .BeEquivalentTo([("tenant39", "sqlite_schema"), ("tenant39", "t"), ("tenant7", "t")]);
-        await cluster.UntilAsync(() => !cluster[1].Replica.Health.IsTrusted("tenant7"), "node 1 has the result");
-        cluster[1].Readiness.IsReady.Should().BeTrue("its other databases are sound");
 
         await VerifyAsync(cluster, 0, repairs: true);
         await Wait.UntilAsync("both are repaired", async () => (await VerifyAsync(cluster, 0)).Outcome == VerificationOutcome.Equal);
@@ -392,7 +383,7 @@ public sealed class VerificationTests
         for (var node = 0; node < 3; node++)
         {
             cluster.QuarantineFiles(node).Should().BeEmpty();
-            await cluster.UntilAsync(() => !cluster[node].Replica.Health.IsTrusted("main"), $"node {node} accepts no writes");
+            await cluster.UntilAsync(() => cluster[node].Monitor.View.Alarms.ContainsKey("main"), $"node {node} knows the alarm");
             (await cluster.TokensAsync(node)).Should().HaveCount(5);
         }
     }
@@ -455,7 +446,7 @@ public sealed class VerificationTests
             .Should()
             .BeOfType<WriteResult.Done>();
         await WaitUntilHealedAsync(cluster, 2);
-        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("differs from the leader's")));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("has another result than on the leader")));
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("x");
         await cluster.CheckAsync();
     }

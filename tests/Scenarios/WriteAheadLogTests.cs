@@ -21,7 +21,7 @@ public sealed class WriteAheadLogTests
         await cluster.CrashAsync(1);
 
         // This compares the database alone, as every verification does with a large one.
-        var comparison = cluster[0].Replica.Verifier.KeepAsync("a", Caller.Node, default);
+        var comparison = cluster[0].Verifications.KeepAsync("a", Caller.Node, default);
 
         await RewriteBesideReadAsync(cluster);
         comparison.IsCompleted.Should().BeFalse("it has waited during all writes");

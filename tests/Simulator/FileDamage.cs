@@ -1,5 +1,6 @@
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Transport;
 using DistDb.Tests.Support;
 using Microsoft.Data.Sqlite;
 
@@ -23,9 +24,21 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     /// <summary>The text after a disk has changed one byte of it. The checksum is then wrong, so no client may ever get this.</summary>
     public const string FlippedNote = "the canary sinks";
 
+    private readonly Dictionary<string, (int Node, int SentCount)> _changed = [];
+
     /// <summary>Creates the canary.</summary>
     public static IReadOnlyList<string> Schema { get; } =
     ["CREATE TABLE canary(n INTEGER NOT NULL, note TEXT NOT NULL)", $"INSERT INTO canary VALUES (0, '{Note}')"];
+
+    /// <summary>Undoes a change that has reached all nodes.</summary>
+    public static IReadOnlyList<string> Mend { get; } = ["DELETE FROM canary WHERE rowid > 1", $"UPDATE canary SET note = '{Note}'"];
+
+    /// <summary>Whether the node that was last given a changed file of a database has offered a copy of it since.</summary>
+    public bool WasCopied(string database) =>
+        _changed.TryGetValue(database, out var change)
+        && cluster
+            .Network.Sent.Skip(change.SentCount)
+            .Any(letter => letter.From == change.Node && (letter.Message as SnapshotOffer)?.Database == database);
 
     /// <summary>Deletes a node's whole folder, with its log and outbox.</summary>
     /// <param name="machine">The node. One of two voters, and a founder, are started with <c>--rebuild</c> from now on.</param>
@@ -53,6 +66,7 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     public Task ChangeAsync(SimulatedMachine machine, string database)
     {
         var path = machine.Folder.DatabasePath(database);
+        _changed[database] = (machine.Id, cluster.Network.Sent.Count);
         return cluster.Random.Next(4) switch
         {
             0 => DamageAsync(machine, $"changed value in {database}", () => Execute(path, "UPDATE canary SET note = 'the canary is dead'")),
@@ -83,6 +97,11 @@ internal sealed class FileDamage(RandomCluster cluster, Nemesis nemesis)
     /// <summary>Whether a running node's file of a database has an unchanged canary.</summary>
     public bool IsSound(SimulatedMachine machine, string database)
     {
+        if (machine.Node is null)
+        {
+            return false;
+        }
+
         try
         {
             using var connection = PlainSqlite.Open(cluster.CopyDatabase(machine.Node!, database));

@@ -219,6 +219,7 @@ internal sealed class PromiseChecker
 
             _log.Compare(node);
             CheckTruncation(node);
+            CheckQuarantine(node);
             CheckInstalled(node);
             CheckReadiness(node);
         }
@@ -308,6 +309,19 @@ internal sealed class PromiseChecker
         foreach (var path in unsynced)
         {
             Require(false, $"Node {node.Id} relies on {Path.GetFileName(path)}, which is not on its disk.");
+        }
+    }
+
+    /// <summary>A node gives up a file that nothing has damaged only because a verdict in the log says so (ADR 9).</summary>
+    private void CheckQuarantine(ClusterNode node)
+    {
+        foreach (var (name, missing) in node.Replica.Databases.Missing.All.Where(_ => !_cluster.HasBugs && !Harmed.Contains(node.Id.Value)))
+        {
+            Require(
+                missing is { QuarantineFolder: null } or { HasMissedRestore: true }
+                    || missing.Reason.StartsWith("At entry", StringComparison.Ordinal),
+                $"Node {node.Id} has given up {name} without a verdict: {missing.Reason}"
+            );
         }
     }
 

@@ -362,6 +362,9 @@ internal sealed class RandomCluster : SimulatedCluster
         }
     }
 
+    /// <summary>The databases of which an operator has chosen one file. That discards their change feeds.</summary>
+    public HashSet<string> Kept { get; } = [];
+
     /// <summary>Ends the run as soon as some work fails, so that the timeline ends with its cause.</summary>
     public async Task FailFastAsync(Task work)
     {

@@ -33,6 +33,9 @@ internal sealed class Simulation
     private readonly FileDamage _damage;
     private readonly Workload[] _workloads;
 
+    // Whether a database may need an operator to recover from this round. All others must heal by themselves.
+    private Func<string, bool> _needsOperator = _ => false;
+
     private Simulation(RandomCluster cluster)
     {
         (_cluster, _nemesis) = (cluster, new(cluster));
@@ -138,8 +141,7 @@ internal sealed class Simulation
         stop.Cancel();
         await _cluster.RushAsync(percent: 100);
         await WithinAsync(clients, "all clients have their answers", _recoveryMax);
-        var mayResume = _cluster.Running.All(node => node.Replica.Applied.Rules.Protocol >= ProtocolVersion.ResumedTransactions);
-        await (mayResume && _cluster.Voters.Count > 2 ? ResumeAsync() : Task.CompletedTask);
+        await (_cluster.Voters.Count > 2 ? ResumeAsync() : Task.CompletedTask);
         foreach (var workload in _workloads)
         {
             await WithinAsync(workload.CheckAsync(), $"{workload.GetType().Name} is checked", _recoveryMax);
@@ -468,8 +470,7 @@ internal sealed class Simulation
     }
 
     /// <summary>
-    /// The first voter lags, and may copy a file that is changed on the second. The two must not outvote the third. The other databases
-    /// must work meanwhile.
+    /// The first voter lags, and may copy a file that is changed on the second. The other databases must work meanwhile.
     /// </summary>
     private async Task TemptLaggingAsync(SimulatedMachine[] voters)
     {
@@ -486,7 +487,7 @@ internal sealed class Simulation
         await _cluster.PauseAsync(3);
         await _nemesis.HealAsync(_cluster.Members);
         await WithoutPauseAsync(WriteAllAsync(_ => true, except: [database]), "the other databases are written");
-        await EndTiesAsync([database]);
+        _needsOperator = name => name == database;
     }
 
     /// <summary>Nodes lose or change files, each that of another database. So each database keeps a majority of good copies.</summary>
@@ -495,7 +496,7 @@ internal sealed class Simulation
         Announce("A round with damaged files begins.");
         var sentCount = _cluster.Network.Sent.Count;
         List<string> changed = [];
-        var victims = Random.Shuffled(_cluster.Voters).Zip(Random.Shuffled(RandomCluster.Databases)).Take(Random.Next(1, 4));
+        var victims = Random.Shuffled(_cluster.Voters).Zip(Random.Shuffled(RandomCluster.Databases)).Take(Random.Next(1, 4)).ToList();
         foreach (var (machine, database) in victims)
         {
             var changes = Random.Next(3) > 0;
@@ -504,7 +505,7 @@ internal sealed class Simulation
         }
 
         var hasFaults = Random.Next(2) == 0;
-        var first = victims.First().First;
+        var first = victims[0].First;
         await (
             hasFaults
                 ? Random.Pick<Func<Task>>(() => CauseFaultsAsync(), () => InterruptAsync(first, [.. _cluster.Voters.Except([first])]))()
@@ -520,11 +521,12 @@ internal sealed class Simulation
             "all voters have the log"
         );
 
-        // Without that and without faults, the good files are a majority of independent replicas, and the cluster must heal by itself.
-        var hasLagged = _cluster
-            .Network.Sent.Skip(sentCount)
-            .Any(letter => letter.Message is SnapshotRequest { Database: DatabaseName.Cluster });
-        await (hasFaults || hasLagged || _cluster.Voters.Count == 2 ? EndTiesAsync(changed) : Task.CompletedTask);
+        // Without that and without faults, the good files are a majority. The cluster must heal by itself, unless a changed one has led.
+        var sent = _cluster.Network.Sent.Skip(sentCount).ToList();
+        var hasLagged = sent.Exists(letter => letter.Message is SnapshotRequest { Database: DatabaseName.Cluster });
+        var mayHeal = !hasFaults && !hasLagged && _cluster.Voters.Count > 2;
+        _needsOperator = database =>
+            changed.Contains(database) && (!mayHeal || HasLed(victims.Single(victim => victim.Second == database).First, sentCount));
     }
 
     /// <summary>Starts a node that needs a snapshot. Then kills its sender, or the node at one of the syncs of the installation.</summary>
@@ -559,31 +561,38 @@ internal sealed class Simulation
         return null;
     }
 
-    /// <summary>After a while, an operator looks for a node with a sound file of each database, and keeps that.</summary>
-    private async Task EndTiesAsync(IEnumerable<string> databases)
+    /// <summary>An operator looks at a database with a changed file, and does what the cluster cannot do by itself.</summary>
+    private async Task SettleAsync(string database)
     {
-        foreach (var database in databases)
+        var sound = _cluster.Voters.Where(voter => _damage.IsSound(voter, database)).ToList();
+
+        // A copy counts as a replica, so a changed file that was copied can replace the good ones (ADR 9).
+        var hasSpread = sound.Count == 0 && _damage.WasCopied(database);
+        if (HasAlarm(database))
         {
-            await _cluster.PauseAsync(6);
-            await WithinAsync(KeepAsync(database), $"an operator has kept a sound file of {database}", _recoveryMax);
+            await KeepAsync(database, hasSpread ? _cluster.Voters : sound);
         }
-
-        async Task KeepAsync(string database)
+        else if (hasSpread)
         {
-            while (true)
-            {
-                if (Random.Pick(_cluster.Voters) is var machine && _damage.IsSound(machine, database))
-                {
-                    _cluster.Timeline.Add("operator", $"keeps {database} of node {machine.Id}");
-                    var answer = await machine.Process!.RequestAsync(node => node.Verifications.KeepAsync(database, Caller.Node, default));
-                    if (answer is VerifyAnswer.Done { Result.IsOperatorsChoice: true })
-                    {
-                        return;
-                    }
-                }
+            _cluster.Count("changed value spread by a copy");
+            await _cluster.WriteAsync(await _cluster.DrawProcessAsync(), RandomCluster.Write(database, [.. FileDamage.Mend]));
+        }
+    }
 
-                await _cluster.PauseAsync(1);
-            }
+    private bool HasAlarm(string database) => _cluster.Running.Any(node => node.Monitor.View.Alarms.ContainsKey(database));
+
+    private async Task<VerifyAnswer?> VerifyAsync() =>
+        await (await _cluster.DrawProcessAsync()).RequestAsync(node => node.Verifications.VerifyAsync(repairs: true, Caller.Node, default));
+
+    /// <summary>An operator tries to keep the file of one of some nodes.</summary>
+    private async Task KeepAsync(string database, IReadOnlyList<SimulatedMachine> candidates)
+    {
+        if (candidates.Count > 0 && Random.Pick(candidates) is { Process: { IsRunning: true } process } machine)
+        {
+            _cluster.Timeline.Add("operator", $"keeps {database} of node {machine.Id}");
+            _cluster.Count("file kept by an operator");
+            _cluster.Kept.Add(database);
+            await process.RequestAsync(node => node.Verifications.KeepAsync(database, Caller.Node, default));
         }
     }
 
@@ -622,7 +631,11 @@ internal sealed class Simulation
         using var stop = new CancellationTokenSource();
         var writes = _cluster.FailFastAsync(Task.WhenAll(tenant.Start(stop.Token)));
 
-        // On a slow link, the nodes that have lost a vote wait for their copies all the time.
+        // After an operator's choice, only one node has the file. So the operator does not choose in a round that loses a disk.
+        var losesDisk = _cluster.Voters.Count > 2 && Random.Next(2) == 0;
+        var keepCount = 0;
+
+        // On a slow link, the nodes that are repaired wait for their copies all the time.
         using (
             _cluster.Network.Drop(letter => letter.Message is SnapshotOffer offer && offer.Database == tenant.Name && Random.Next(4) > 0)
         )
@@ -632,10 +645,11 @@ internal sealed class Simulation
                 await _cluster.PauseAsync(1);
                 await WithoutPauseAsync(WriteAllAsync(_ => true), "the other databases are written");
                 await _cluster.UntilAsync(() => _cluster.Running.All(HasNoProblem), "all nodes are ready", _pauseMax);
+                await (losesDisk ? Task.CompletedTask : WithinAsync(EndAlarmAsync(), "an operator has chosen a file", _recoveryMax));
             }
 
             await WithinAsync(BackUpOthersAsync(), "each node has backed up the other databases", 5 * _pauseMax);
-            if (_cluster.Voters.Count > 2 && Random.Next(2) == 0 && Leader is { } leader)
+            if (losesDisk && Leader is { } leader)
             {
                 await _damage.LoseFolderAsync(leader);
             }
@@ -643,11 +657,35 @@ internal sealed class Simulation
 
         await (Random.Next(2) == 0 ? CauseFaultsAsync() : _cluster.PauseAsync(3));
         stop.Cancel();
-        await RecoverAsync();
+        await _nemesis.HealAsync(_cluster.Members);
         await WithinAsync(writes, "the hostile tenant has its answers", _recoveryMax);
+        await WithinAsync(SettleTenantAsync(), "the hostile tenant's database is settled", _recoveryMax);
         await RecoverAsync();
+        var copyCount = _cluster.Messages.Count(message =>
+            message.Contains($"for the database \"{tenant.Name}\" again", StringComparison.Ordinal)
+        );
+        if (copyCount > _cluster.Members.Count * (tenant.ExecutedCount + keepCount + 1))
+        {
+            throw new FindingException($"{tenant.ExecutedCount} writes of the hostile tenant have caused {copyCount} copies.");
+        }
+
         await WithinAsync(tenant.CheckAsync(), "the hostile tenant's database is checked", _recoveryMax);
         await DropAsync(tenant.Name);
+
+        Task EndAlarmAsync()
+        {
+            keepCount += HasAlarm(tenant.Name) ? 1 : 0;
+            return HasAlarm(tenant.Name) ? KeepAsync(tenant.Name, _cluster.Voters) : Task.CompletedTask;
+        }
+
+        async Task SettleTenantAsync()
+        {
+            while (await VerifyAsync() is not VerifyAnswer.Done { Result.Outcome: VerificationOutcome.Equal } || !IsHealthy())
+            {
+                await EndAlarmAsync();
+                await _cluster.PauseAsync(1);
+            }
+        }
     }
 
     /// <summary>A disk changes a value, and a client or an operator uses that file before any comparison has looked at it.</summary>
@@ -666,6 +704,7 @@ internal sealed class Simulation
         var machine = Random.Pick(_cluster.Voters);
         var account = new ChangedBalance(_cluster, machine, isForGroup);
         await CreateAsync(account.Name, account.Schema);
+        var sentCount = _cluster.Network.Sent.Count;
         await _damage.ChangeAsync(machine, account.Name, ChangedBalance.Change);
         await _nemesis.HealAsync([machine]);
         await _cluster.UntilAsync(() => _cluster.Members.All(member => member.Node is { Readiness.IsReady: true }), "all nodes are ready");
@@ -676,23 +715,34 @@ internal sealed class Simulation
         }
 
         await WithinAsync(Task.WhenAll(account.Start(default)), "the changed file is used", _recoveryMax);
+        var outcome = VerificationOutcome.Incomplete;
         await WithinAsync(RepairAsync(), "the changed file is repaired", _recoveryMax);
-        await WithinAsync(account.CheckAsync(), "the balance is checked", _recoveryMax);
+        await (
+            outcome == VerificationOutcome.Equal
+                ? WithinAsync(account.CheckAsync(), "the balance is checked", _recoveryMax)
+                : Task.CompletedTask
+        );
         await DropAsync(account.Name);
 
+        // If the changed file has executed a write as the leader, only a person can tell which file is right.
         async Task RepairAsync()
         {
             while (
-                await (await _cluster.DrawProcessAsync()).RequestAsync(node => node.Verifications.VerifyAsync(true, Caller.Node, default))
-                    is not VerifyAnswer.Done { Result.Outcome: VerificationOutcome.Equal }
+                outcome != VerificationOutcome.Equal
+                && !(outcome == VerificationOutcome.NoMajority && HasAlarm(account.Name) && HasLed(machine, sentCount))
             )
             {
                 await _cluster.PauseAsync(1);
+                outcome = (await VerifyAsync() as VerifyAnswer.Done)?.Result.Outcome ?? VerificationOutcome.Incomplete;
             }
         }
     }
 
-    /// <summary>Creates a database for one round, and waits until all nodes have an independent replica of it.</summary>
+    /// <summary>Whether a node has been the leader since the network had sent some number of letters.</summary>
+    private bool HasLed(SimulatedMachine machine, int sentCount) =>
+        _cluster.Network.Sent.Skip(sentCount).Any(letter => letter.From == machine.Id && letter.Raft is AppendEntries);
+
+    /// <summary>Creates a database for one round, and waits until all nodes have it.</summary>
     private async Task CreateAsync(string name, IReadOnlyList<string> schema)
     {
         await _cluster.PersistAsync(RandomCluster.Write(new CreateDatabaseOperation(name, IfNotExists: true)));
@@ -916,22 +966,24 @@ internal sealed class Simulation
         await _nemesis.HealAsync(_cluster.Members);
         await WithinAsync(RepairAsync(), "all nodes have recovered", _recoveryMax);
         _cluster.Promises.Harmed.Clear();
+        _needsOperator = _ => false;
 
         async Task RepairAsync()
         {
-            await WriteAllAsync(_ => true);
-            while (!IsHealthy() || !await HasSoundCanariesAsync())
+            var writes = WriteAllAsync(_ => true);
+            while (!writes.IsCompleted || !IsHealthy() || !await HasSoundCanariesAsync())
             {
-                await _cluster.PauseAsync(1);
+                await Task.WhenAny(writes.IsCompleted ? [_cluster.PauseAsync(1)] : [writes, _cluster.PauseAsync(1)]);
+                await Task.WhenAll(RandomCluster.Databases.Where(_needsOperator).Select(SettleAsync));
 
                 // Without scheduled comparisons, a changed value is found only if an operator looks for it.
                 if (IsHealthy() && _cluster.Settings.Replication.Maintenance.VerifyInterval == TimeSpan.Zero)
                 {
-                    await (await _cluster.DrawProcessAsync()).RequestAsync(node =>
-                        node.Verifications.VerifyAsync(repairs: true, Caller.Node, default)
-                    );
+                    await VerifyAsync();
                 }
             }
+
+            await writes;
         }
     }
 
@@ -959,7 +1011,7 @@ internal sealed class Simulation
 
     private bool IsHealthy() =>
         _cluster.Members.All(machine =>
-            machine.Node is { Readiness.IsReady: true, Monitor.View.Repair: null, Monitor.View.HasUnconfirmedCopies: false } node
+            machine.Node is { Readiness.IsReady: true, Monitor.View: { Repair: null, Alarms.Count: 0 } } node
             && node.Topology.Membership.Members.Count == _cluster.Members.Count
             && node.Topology.Membership.Members.All(member => member.LogId != 0)
             && node.Topology.Membership.Voters.Select(voter => voter.Value).Order().SequenceEqual(_cluster.Voters.Select(voter => voter.Id))

@@ -3,7 +3,6 @@
 # compiled together, so a replacement must behave like the original code whenever BUG is false.
 
 # Broken rules of repair.
-mutate copy-is-independent 3 Replication/Integrity/IndependentReplicas.cs 'voters.Values.Distinct().Count()' '(BUG ? voters.Count : @)'
 mutate waits-for-dead-sender 1 Replication/Snapshots/SnapshotReceiver.cs '|| isArriving ||' \
   '|| (BUG ? now - _transfer?.ReceivedAtMs < 10_000 : isArriving) ||'
 mutate outdated-file-kept 1 Database/DatabaseSet.cs 'else if (PositionOf(name) == position' '@ || BUG'
@@ -15,13 +14,11 @@ mutate snapshot-skips-needed-entries 8 Replication/MemberHoldings.cs 'LogIndex.M
 mutate one-database-unready 4 Replication/Status/NodeReadiness.cs 'IsCatchingUp ||' '(BUG ? preference.HasMoreTrouble : IsCatchingUp) ||'
 mutate backup-needs-all 2 Replication/Transfers/DatabaseBackups.cs 'Refusal(name ?? DatabaseName.Cluster)' \
   'Refusal(BUG ? name : name ?? DatabaseName.Cluster)'
-mutate lost-tie-discards-file - Replication/Integrity/RepairCoordinator.cs 'if (name == DatabaseName.Cluster)' \
-  'if (BUG && name != DatabaseName.Cluster) Condemn(new(reason, name), unfitDonors); else @'
+mutate marked-file-counts 4 Replication/Integrity/ComparisonTally.cs 'MarkOf(voter) is null' 'BUG || @'
+mutate alarm-allows-writes - Replication/Writes/Authority.cs '?? CheckAlarm(database);' '?? (BUG ? null : CheckAlarm(database));'
+mutate mark-is-trouble - Replication/Integrity/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
 mutate template-not-confirmed 3 Replication/Transfers/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
 mutate move-not-confirmed - Replication/Transfers/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
-mutate difference-allows-writes 17 Replication/Integrity/FileHealth.cs '!IsDisputed && DifferenceAt is null' \
-  '!IsDisputed && (BUG || DifferenceAt is null)'
-mutate changed-transaction-applied 4 Database/Writes/OverruledEntry.cs '&& effect != write.Effect' '@ && !BUG'
 mutate snapshot-reads-not-checked 36 Database/Writes/DatabaseWriter.cs 'transaction.IsBasisLocal ? _version : 0' 'BUG || @'
 
 # Broken promises of members, disks, readiness and retries.
@@ -32,7 +29,7 @@ mutate ready-while-behind 1 Replication/Status/NodeReadiness.cs '&& trips.AreInT
 mutate read-joins-round 2 Replication/Consensus/ReadIndexBatcher.cs '(waiter, _round + 1,' '(waiter, BUG ? _round : _round + 1,'
 mutate refusal-without-tombstone 39 ../Clients/Data/Routing/Cluster.cs 'await AttemptAsync(KeyTombstone(' 'if (!BUG) @'
 mutate failed-key-unused 1 Api/Hrana/UnusedKeys.cs 'key is not null && _keys' '!BUG && @'
-mutate page-not-checked - Database/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
+mutate page-not-checked 5 Database/Native/CountedVfs.cs 'return isUnwritten ||' '@ BUG ||'
 
 # Broken rules of leases.
 lease=Replication/Consensus/ReadLease.cs
@@ -100,7 +97,6 @@ mutate heir-not-named 7 $transactions/CommitGroup.cs 'first.Position.Value, _hol
 mutate heir-before-group 4 Replication/Writes/WriteQueue.cs '(other.FollowsGroup || (!one.FollowsGroup && ' \
   '(!BUG && other.FollowsGroup || (!(BUG ? other : one).FollowsGroup && '
 mutate old-leader-not-awaited 7 $transactions/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ' && (BUG || !leadership.LeadsByTransfer)'
-mutate successor-of-overruled 7 Database/Writes/OverruledEntry.cs 'if (MayFollowLostMember(i))' 'if (!BUG && MayFollowLostMember(i))'
 
 # Broken rules for what a lock holder sees on other connections.
 mutate read-ignores-group 7 $transactions/CommitGroup.cs 'owner.Add(this);' 'if (!BUG) @'

@@ -47,7 +47,7 @@ internal sealed class RandomCommands(int seed)
     public TokenRole Role() => (TokenRole)(1 + Next(4));
 
     public Operation Operation() =>
-        Next(14) switch
+        Next(16) switch
         {
             0 => new PromoteOperation(Next(100)),
             1 => new CompareOperation([Text(), Text()], Next(2) == 0),
@@ -83,6 +83,14 @@ internal sealed class RandomCommands(int seed)
             },
             11 => new UseProtocolOperation(Protocol()),
             12 => new SetTimelineOperation(Timeline(), new(Bytes(16))) { LacksMain = Next(2) == 0 },
+            13 => new AlarmOperation(Text(), Long(), Long(), Text()),
+            14 => new RepairOperation(Text(), Long())
+            {
+                Replaced = [.. Many(3, () => Next(1000))],
+                ClearedMarks = [.. Many(3, () => (ulong)Long())],
+                ConfirmsRejection = Next(2) == 0,
+                Keeper = Next(2) == 0 ? null : (ulong)Long(),
+            },
             _ => new RevokeTokenOperation(Text()),
         };
 

@@ -88,7 +88,7 @@ internal static class ClusterDiagnosis
                         + "distdb verify --keep; or restore or drop a database that no node has."
                     : "Run distdb verify --repair. Without a majority, choose a node's data with distdb verify --keep."
             ),
-            .. Divergences(nodes),
+            .. Alarms(nodes),
         ];
 
         // Tokens for some databases do not see the machines and backups, so nothing is known about them.
@@ -471,25 +471,26 @@ internal static class ClusterDiagnosis
             };
     }
 
-    /// <summary>A warning about the last divergent write of the past day, also if the nodes have settled it; otherwise nothing.</summary>
-    private static IEnumerable<Diagnosis> Divergences(NodeStatus[] nodes) =>
-        nodes
-            .Where(n => n is { LastDivergence: { } last, Machine: { } machine } && machine.Time - last.At < TimeSpan.FromDays(1))
-            .OrderByDescending(n => n.LastDivergence!.At)
-            .Take(1)
-            .Select(n => new Diagnosis(
-                "divergent writes",
-                Ok: false,
-                $"A write to \"{n.LastDivergence!.Database}\" had another effect on node {n.Id} than on its leader. "
-                    + n.LastDivergence.Reason,
-                n.LastDivergence.MayBeNonDeterministic
-                    ? "This write is probably not deterministic, and makes the nodes copy the database each time. Change the statement, or "
-                        + "revoke its token. Then make a new backup, because the archive cannot repeat the write."
-                    : "One of the two files was probably damaged. Check the disk and memory of the node that has a new file in quarantine."
-            )
-            {
-                IsWarning = true,
-            });
+    /// <summary>One result for each database that is under an alarm; usually none.</summary>
+    private static IEnumerable<Diagnosis> Alarms(NodeStatus[] nodes) =>
+        nodes.SelectMany(n => n.Alarms ?? []).DistinctBy(alarm => alarm.Database).Select(alarm => Describe(alarm, nodes));
+
+    private static Diagnosis Describe(AlarmStatus alarm, NodeStatus[] nodes)
+    {
+        // A marked file can lack acknowledged writes.
+        var unmarked = nodes.FirstOrDefault(n => n.Suffrage == "voter" && n.Repair?.Databases.Contains(alarm.Database) != true);
+        var choice = unmarked is null
+            ? "No voter that can be reached has an unmarked file, so each may lack acknowledged writes: "
+                + $"distdb verify --keep <node> --database {alarm.Database}"
+            : $"Node {unmarked.Id} has an unmarked file: distdb verify --keep {unmarked.Id} --database {alarm.Database}";
+        return new(
+            "alarm",
+            Ok: false,
+            $"The replicas of \"{alarm.Database}\" differ, so it refuses writes and strong reads. {alarm.Reason}",
+            "Start the voters that are down, which may end the alarm. Otherwise stop the write that is not deterministic, and compare the "
+                + $"rows with distdb show-all. Then restore or drop the database, or choose one node's file. {choice}"
+        );
+    }
 
     private static string? DescribeData(NodeStatus node) =>
         node switch
@@ -497,7 +498,7 @@ internal static class ClusterDiagnosis
             { Repair: { } repair } => $"{(repair.CatchingUp ? "has yet to copy" : "cannot use")} {Describe(repair)}".TrimEnd('.', ' '),
             { Verification: { Outcome: "differs" } found } => $"found differences between the replicas{Describe(found)}",
             { Verification: { Outcome: "no_majority" } found } => $"found a tie between the replicas{Describe(found)}. "
-                + "Check the rows that distdb verify lists, and choose a node with --keep",
+                + "Compare the rows with distdb show-all, and choose a node with distdb verify --keep",
             _ => null,
         };
 

@@ -79,6 +79,11 @@ internal sealed class NodeGauges
         Gauge("distdb.repairing", "Whether a database on this node is being repaired or checked: 1 or 0.", () =>
             Bit(Picture.Repair is { CatchingUp: false })
         );
+        _meter.CreateObservableGauge(
+            "distdb.alarm",
+            () => (Picture.Alarms ?? []).Select(a => new Measurement<int>(1, new("database", a.Database), new("reason", a.Reason))),
+            description: "1 for each database whose replicas differ without a majority; absent if there is none."
+        );
         _meter.CreateObservableGauge("distdb.uptime", () => Picture.UptimeS, "s", "Time since the node started.");
     }
 

@@ -81,8 +81,8 @@ internal sealed record NodeStatus
     /// <summary>Set while the node cannot use some or all of its databases; otherwise null.</summary>
     public RepairStatus? Repair { get; init; }
 
-    /// <summary>The last write since its start that had another effect here than on its leader; null for limited tokens.</summary>
-    public DivergenceStatus? LastDivergence { get; init; }
+    /// <summary>The first databases that are under an alarm; null if there is none.</summary>
+    public IReadOnlyList<AlarmStatus>? Alarms { get; init; }
 
     /// <summary>The cluster's id; null until the first leader has assigned it.</summary>
     public required Guid? ClusterId { get; init; }
@@ -119,7 +119,7 @@ internal sealed record NodeStatus
                 Timeline = null,
                 Outbox = null,
                 Verifying = null,
-                LastDivergence = null,
+                Alarms = Alarms?.Where(a => access.MayUse(a.Database)).ToList() is [_, ..] raised ? raised : null,
                 Peers = [.. Peers.Select(p => p.Problem is null ? p : p with { Problem = "not connected" })],
                 Verification = Verification is not { } v
                     ? null
@@ -143,11 +143,10 @@ internal sealed record NodeStatus
             };
 }
 
-/// <summary>A write that had another effect on a node than on its leader.</summary>
-/// <param name="At">When the node noticed it, in UTC.</param>
-/// <param name="Reason">The difference, with the entry, the statements and the name of the token.</param>
-/// <param name="MayBeNonDeterministic">Whether it uses an extension or had changing results, so that no file needs to be damaged.</param>
-internal sealed record DivergenceStatus(string Database, DateTimeOffset At, string Reason, bool MayBeNonDeterministic);
+/// <summary>A database whose replicas differ without a majority, so that it refuses writes and strong reads.</summary>
+/// <param name="Index">The log entry that has raised the alarm.</param>
+/// <param name="Reason">The difference, with the statements and the name of their token.</param>
+internal sealed record AlarmStatus(string Database, long Index, string Reason);
 
 /// <summary>A peer's state as this node sees it.</summary>
 /// <param name="Role"><c>master</c> or <c>node</c>.</param>

@@ -24,6 +24,7 @@ internal sealed class StatusBuilder(
     private const int ReasonLengthMax = 1000;
 
     private const int MovesMax = 100;
+    private const int AlarmsMax = 20;
     private const int NamesMax = 10;
 
     private readonly long _started = Stopwatch.GetTimestamp();
@@ -80,7 +81,16 @@ internal sealed class StatusBuilder(
                 : null,
             Outbox = view.Outbox is { Bytes: > 0 } o ? new(o.WaitingCount, o.ConflictCount, o.Bytes, view.OutboxBytesMax) : null,
             Repair = view.Repair,
-            LastDivergence = view.LastDivergence is { } d ? new(d.Database, d.Since, d.Reason, d.MayBeNonDeterministic) : null,
+            Alarms =
+                view.Alarms.Count == 0
+                    ? null
+                    :
+                    [
+                        .. view
+                            .Alarms.OrderBy(a => a.Value.Index)
+                            .Take(AlarmsMax)
+                            .Select(a => new AlarmStatus(a.Key, a.Value.Index, a.Value.Reason)),
+                    ],
             ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
             Timeline = listsDatabases && topology.Timeline is { } timeline ? TimelineStatus.Of(timeline) : null,
             Peers = [.. topology.Peers.Select(peer => Peer(peer, view.CommitIndex))],

@@ -43,6 +43,9 @@ internal sealed class PinnedDatabase : IDisposable
     /// <summary>The database's name.</summary>
     public string Name { get; }
 
+    /// <summary>The file's mark, or null.</summary>
+    public FileMark? Mark { get; private init; }
+
     /// <summary>The number of rows that <see cref="Digest"/> has read so far. Thread safe.</summary>
     public long ReadRowCount => Volatile.Read(ref _readRowCount);
 
@@ -58,10 +61,9 @@ internal sealed class PinnedDatabase : IDisposable
         {
             VirtualTableModules.RemoveAll(connection.Sqlite, connection.Handle);
             connection.RunInternal("BEGIN");
-            using var state = connection.CreateInternal("SELECT applied_index FROM _distdb_state");
-            var found = state.Step() ? state.Integer(0) : -1;
+            var (found, _, mark) = ReplicaState.Read(connection);
             return index is null || found == index
-                ? new(name, connection, options?.BusyTimeout ?? DatabaseOptions.DefaultRequestTimeout)
+                ? new(name, connection, options?.BusyTimeout ?? DatabaseOptions.DefaultRequestTimeout) { Mark = mark }
                 : throw new DatabaseTamperedException(
                     $"The file {path} is at entry {found}, but this node has written entry {index}: the file was replaced.",
                     path

@@ -10,8 +10,8 @@ internal sealed record TableScan(string Name, IReadOnlyList<string> Columns, str
 {
     private const string StateTable = "_distdb_state";
 
-    /// <summary>These belong to the log, and a node may learn of them at any time.</summary>
-    private static readonly string[] _notContent = ["_distdb_membership", "_distdb_overruled"];
+    /// <summary>It belongs to the log, and a node may learn of it at any time.</summary>
+    private const string MembershipTable = "_distdb_membership";
 
     /// <summary>The scans of all tables of a database, including those of virtual tables, SQLite and the cluster.</summary>
     public static List<TableScan> All(Connection connection)
@@ -34,7 +34,7 @@ internal sealed record TableScan(string Name, IReadOnlyList<string> Columns, str
             }
         }
 
-        tables.RemoveAll(t => _notContent.Contains(t.Name));
+        tables.RemoveAll(t => t.Name == MembershipTable);
         scans.AddRange(tables.Select(t => t.Name == StateTable ? State() : Of(connection, t.Name, t.HasRowid)));
         return scans;
     }
@@ -59,8 +59,8 @@ internal sealed record TableScan(string Name, IReadOnlyList<string> Columns, str
     public WideQuery Open(Connection connection) => new(connection, Columns, Source);
 
     /// <summary>
-    /// The scan of the internal state. It includes the values that users can store in the file header. It excludes what is not content: the
-    /// position of the last write within its entry.
+    /// The scan of the internal state. It includes the values that users can store in the file header. It excludes the file's mark,
+    /// which is not content.
     /// </summary>
     private static TableScan State() =>
         new(

@@ -45,10 +45,10 @@ internal static class DatabaseFile
         return file.ReadByte() == Wal;
     }
 
-    /// <summary>The last log entry that a closed database file includes, and its time in milliseconds since 1970 UTC.</summary>
+    /// <summary>The last log entry that a closed file includes, its time in milliseconds since 1970 UTC, and if it has a mark.</summary>
     /// <exception cref="StorageFailedException">The file is not a DistDb database.</exception>
-    public static (long Index, long TimeMs) ReadPosition(string path) =>
-        ReadRow(path, "SELECT applied_index, time_ms FROM _distdb_state") is [long index, long timeMs] ? (index, timeMs) : default;
+    public static (long Index, long TimeMs, bool IsMarked) ReadPosition(string path) =>
+        ReadRow(path, ReplicaState.Query) is [long index, long timeMs, var mark] ? (index, timeMs, mark is not DBNull) : default;
 
     /// <summary>The members in the log's format, from the cluster's closed file; null if they never changed.</summary>
     /// <exception cref="StorageFailedException">It is another file.</exception>

@@ -28,6 +28,7 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
             !DatabaseName.IsStaging(load.Staging)
             || !list.Names.Contains(load.Staging)
             || list.Missing.ContainsKey(load.Staging)
+            || databases.Marks.Of(load.Staging) is not null
             || StagedFile.Measure(databases.PathOf(load.Staging), databases.Options.Library) != load.ByteCount
         )
         {

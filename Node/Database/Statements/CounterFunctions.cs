@@ -23,7 +23,7 @@ internal sealed unsafe class CounterFunctions(Connection connection) : IDisposab
 
     private readonly InternalStatement _setChanges = connection.CreateInternal(
         "WITH RECURSIVE n(i) AS (SELECT 1 WHERE ?1 > 0 UNION ALL SELECT i + 1 FROM n WHERE i < ?1) "
-            + "INSERT INTO _distdb_state SELECT s.* FROM _distdb_state AS s, n WHERE true ON CONFLICT (id) DO UPDATE SET pin = 0"
+            + "INSERT INTO _distdb_state SELECT s.* FROM _distdb_state AS s, n WHERE true ON CONFLICT (id) DO UPDATE SET pin = pin"
     );
 
     // During a statement that writes: SQLite's values before it.

@@ -56,7 +56,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
         return code == Sqlite3.Ok ? null : SqliteErrors.ToFailure(connection, code);
     }
 
-    /// <summary>Null if the statement runs none of a client's queries. SQLite may read reserved tables itself for such a statement.</summary>
+    /// <summary>Null if the statement runs none of a client's queries. SQLite may then read reserved tables itself.</summary>
     private static Part? PartToCheck(string sql)
     {
         var tokens = new SqlTokens(sql).SkipSemicolons();
@@ -158,7 +158,7 @@ internal sealed unsafe partial class OpenedTables(Connection connection)
         {
             if (row.Address == 0)
             {
-                // The programs of triggers follow that of the statement, and number their cursors anew.
+                // The programs of triggers follow that of the statement, and number their cursors from 0 again.
                 programCount++;
                 temporarySchemaCursors.Clear();
             }

@@ -12,7 +12,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>Creates missing tables.</summary>
     public static readonly IReadOnlyList<string> Create =
     [
-        // The cluster's id, master, schema policy and protocol version, and see LineageTable. Without a row, a setting has its default.
+        // The cluster's id, master, schema policy and protocol version, which have defaults. See LineageTable and AlarmTable too.
         "CREATE TABLE IF NOT EXISTS _distdb_settings(name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
         // The members in the log's format, so that snapshots contain them.
         "CREATE TABLE IF NOT EXISTS _distdb_membership(id INTEGER PRIMARY KEY CHECK (id = 1), members BLOB NOT NULL)",
@@ -44,8 +44,8 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         // See MoveTable.
         "CREATE TABLE IF NOT EXISTS _distdb_moves(name TEXT PRIMARY KEY, id BLOB NOT NULL, state INTEGER NOT NULL, "
             + "other_cluster BLOB NOT NULL, address TEXT) WITHOUT ROWID",
-        // Entries whose effect differs from the leader's record, because a majority saw another one (an EffectDigest).
-        "CREATE TABLE IF NOT EXISTS _distdb_overruled(entry INTEGER PRIMARY KEY, observation INTEGER NOT NULL)",
+        // DistDb 0.6 stored the outcomes of its votes here.
+        "DROP TABLE IF EXISTS _distdb_overruled",
     ];
 
     private bool _hasChanged;
@@ -77,6 +77,9 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>The timeline, and the origins of databases.</summary>
     public LineageTable Lineage { get; } = new(connection);
 
+    /// <summary>The databases whose replicas differ without a majority.</summary>
+    public AlarmTable Alarms { get; } = new(connection);
+
     /// <summary>The cluster's timeline as of the last commit; null before the entry that sets the cluster's id.</summary>
     public Timeline? Timeline => Lineage.Committed.Timeline ?? (Id is { } id ? new(id) : null);
 
@@ -88,6 +91,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         Queries.Read();
         Moves.Read();
         Lineage.Read();
+        Alarms.Read();
     }
 
     /// <summary>Ends an entry. If it was committed, reads again what it may have changed.</summary>
@@ -102,6 +106,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         Queries.EndEntry(isCommitted);
         Moves.EndEntry(isCommitted);
         Lineage.EndEntry(isCommitted);
+        Alarms.EndEntry(isCommitted);
     }
 
     public void SetId(Guid id) => Set("id", value => value.Bind(2, id.ToByteArray()));
@@ -136,40 +141,13 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         statement.Bind(1, fingerprint).Bind(2, since).Run();
     }
 
-    /// <summary>Stores that an entry's effect differs from the leader's record.</summary>
-    public void SetOverruled(long entry, ulong effect)
+    /// <summary>Stores a row of <c>_distdb_settings</c>, or deletes it if its value is null.</summary>
+    public static void SetText(Connection connection, string name, string? value)
     {
-        using var statement = connection.CreateInternal("INSERT OR REPLACE INTO _distdb_overruled VALUES (?1, ?2)");
-        statement.Bind(1, entry).Bind(2, unchecked((long)effect)).Run();
-    }
-
-    /// <summary>Stores that the recorded effect of an entry has won a tie. A negative key distinguishes it from an overruled one.</summary>
-    public void SetUpheld(long entry) => SetOverruled(-entry, 0);
-
-    /// <summary>The entries whose recorded effect has won a tie.</summary>
-    public List<long> ReadUpheld()
-    {
-        using var statement = connection.CreateInternal("SELECT -entry FROM _distdb_overruled WHERE entry < 0");
-        List<long> upheld = [];
-        while (statement.Step())
-        {
-            upheld.Add(statement.Integer(0));
-        }
-
-        return upheld;
-    }
-
-    /// <summary>The entries whose effect differs from the leader's record, with that effect.</summary>
-    public Dictionary<long, ulong> ReadOverruled()
-    {
-        using var statement = connection.CreateInternal("SELECT entry, observation FROM _distdb_overruled WHERE entry > 0");
-        var overruled = new Dictionary<long, ulong>();
-        while (statement.Step())
-        {
-            overruled.Add(statement.Integer(0), unchecked((ulong)statement.Integer(1)));
-        }
-
-        return overruled;
+        using var statement = connection.CreateInternal(
+            value is null ? "DELETE FROM _distdb_settings WHERE name = ?1" : "INSERT OR REPLACE INTO _distdb_settings VALUES (?1, ?2)"
+        );
+        (value is null ? statement : statement.Bind(2, value)).Bind(1, name).Run();
     }
 
     public void Dispose()

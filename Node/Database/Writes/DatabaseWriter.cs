@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Changes;
+using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Recomputing;
 using DistDb.Node.Database.Statements;
 
@@ -101,6 +102,16 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>That entry's time, in milliseconds since 1970 UTC.</summary>
     public long AppliedTimeMs => _state.AppliedTimeMs;
+
+    /// <inheritdoc cref="ReplicaState.Mark"/>
+    public FileMark? Mark => _state.Mark;
+
+    /// <inheritdoc cref="ReplicaState.NextMark"/>
+    public FileMark? NextMark
+    {
+        get => _state.NextMark;
+        set => _state.NextMark = value;
+    }
 
     /// <summary>
     /// Whether the whole entry was rolled back, including earlier writes, because the last write failed: with a timeout during a change,
@@ -204,7 +215,7 @@ internal sealed class DatabaseWriter : IDisposable
         }
 
         Move(WriterStage.Entry);
-        (_previousIndex, _entry, _committedVersion) = (AppliedIndex, entry, _version);
+        (_previousIndex, _entry, _committedVersion, NextMark) = (AppliedIndex, entry, _version, Mark);
         _changeLog.HasChanges = false;
         try
         {
@@ -340,8 +351,8 @@ internal sealed class DatabaseWriter : IDisposable
     public IReadOnlyList<StatementResult> Replay(LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption = default)
     {
         var outcome = Apply(write, ordinal, collectRows, interruption);
-        return EffectDigest.OfDifference(ordinal, write.Effect, outcome) is { } digest
-            ? throw Differed(write, ordinal, outcome, digest, _statements.HasUsedExtension())
+        return FindDifference(write, ordinal, outcome) is { } difference
+            ? throw new ReplayMismatchException(difference, _entry.Index)
             : ((WriteOutcome.Succeeded)outcome).Results;
     }
 
@@ -365,30 +376,19 @@ internal sealed class DatabaseWriter : IDisposable
         EndWrite();
         interruption.ThrowIfCancellationRequested();
 
-        // An extension may have hidden the error. Then the outcome is not the write's, and must not count as a divergence.
+        // An extension may have hidden the error. Then the outcome is not the write's, and must not count as a difference.
         return _connection.WasRefused ? throw _connection.StorageFailed(SqliteErrors.Full) : outcome;
     }
 
     /// <summary>
     /// Before an entry's first write, discards the schema, statements and virtual tables in memory. If an effect depends on them in an
-    /// unknown way, the vote about the entry, its commit and a later restore then still have the same one.
+    /// unknown way, the entry then has the same one on all nodes, and in a later restore.
     /// </summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void ResetConnection() => _schema.Forget();
 
     /// <inheritdoc cref="WriteRoom.Flush"/>
     internal void PrepareCommit() => _room.Flush();
-
-    /// <summary>Commits a change that is not part of the content, and so belongs to no entry.</summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    internal void CommitWithoutEntry(Action change)
-    {
-        Require(_stage == WriterStage.Idle);
-        change();
-        _transaction.Commit();
-        _transaction.Begin();
-        CheckStage();
-    }
 
     /// <summary>
     /// Recomputes stored values of expressions, as part of the open entry, because another SQLite executes entries from now on.
@@ -428,24 +428,24 @@ internal sealed class DatabaseWriter : IDisposable
 
         _executed.Clear();
         _changeLog.End(_entry, isNew: IsCreatedByEntry);
-        _state.StoreApplied(_entry);
+        _state.StoreApplied(_entry.Index, _entry.TimeMs);
         _transaction.Commit();
         _changeLog.Ended(isCommitted: true);
         Move(WriterStage.Idle);
         _schema.EndEntry(isCommitted: true);
-        _state.OnCommitted(_entry);
+        _state.OnCommitted(_entry.Index, _entry.TimeMs);
         _transaction.Begin();
         Cluster?.EndEntry(isCommitted: true);
         CheckStage();
     }
 
     /// <summary>
-    /// Commits the entry. A virtual table can reject that on all replicas, although the entry is already in the log. Then the nodes agree
-    /// to apply the entry without its writes.
+    /// Commits the entry. A virtual table can reject that on all replicas, although the entry is already in the log. Each node then
+    /// applies the entry without its writes.
     /// </summary>
     /// <exception cref="ReplayMismatchException">SQLite has rejected the commit. The caller rolls back.</exception>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public void CommitOrDiverge()
+    public void CommitUnlessRejected()
     {
         var index = _entry.Index;
 
@@ -457,19 +457,9 @@ internal sealed class DatabaseWriter : IDisposable
         }
         catch (StorageFailedException e) when (e.IsInternalError && mayBeRejected)
         {
-            var failure = new Failure(
-                FailureCode.SqlError,
-                $"SQLite rejected the commit ({e.Reason}). Nothing was changed. Check the virtual tables of the database.",
-                e.SqliteCode
-            );
-            throw new ReplayMismatchException(
-                $"Entry {index} cannot be committed to {Path}: {e.Reason}.",
-                index,
-                ordinal: 0,
-                EffectDigest.OfRejectedCommit(e.SqliteCode)
-            )
+            throw new ReplayMismatchException($"SQLite has rejected the commit of entry {index} ({e.Reason}).", index)
             {
-                CommitFailure = failure,
+                Rejection = e.Reason,
             };
         }
     }
@@ -926,8 +916,14 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     internal void ReplaceChanges() => _changeLog.Replaced(_entry.Index);
 
-    private ReplayMismatchException Differed(LoggedWrite write, int ordinal, WriteOutcome outcome, ulong digest, bool usesExtension)
+    /// <summary>How the outcome of a write in the open entry differs from the recorded one, as sentences; null if it does not.</summary>
+    internal string? FindDifference(LoggedWrite write, int ordinal, WriteOutcome outcome)
     {
+        if (outcome is WriteOutcome.Succeeded succeeded && succeeded.Effect == write.Effect)
+        {
+            return null;
+        }
+
         const int StatementCountMax = 5;
         var how = outcome switch
         {
@@ -949,18 +945,8 @@ internal sealed class DatabaseWriter : IDisposable
                 .Take(StatementCountMax + 1)
                 .Select((sql, i) => i < StatementCountMax ? sql : "and more"),
         ];
-        return new(
-            $"The content of {Path} differs from the leader's. At entry {_entry.Index}, write {ordinal}: {how}. "
-                + (statements.Length > 0 ? $"Its SQL: {string.Join(", ", statements)}. " : "")
-                + (write.Command.Token is { } token ? $"It was sent with the token \"{token}\". " : "")
-                + $"The entry was not committed; the file remains at entry {AppliedIndex}.",
-            _entry.Index,
-            ordinal,
-            digest
-        )
-        {
-            Path = Path,
-            MayBeNonDeterministic = usesExtension,
-        };
+        return $"Write {ordinal} of entry {_entry.Index} has another result than on the leader: {how}."
+            + (statements.Length > 0 ? $" Its SQL: {string.Join(", ", statements)}." : "")
+            + (write.Command.Token is { } token ? $" It was sent with the token \"{token}\"." : "");
     }
 }

@@ -55,25 +55,13 @@ internal sealed class EntryTransaction
         Writer.Renumber(index);
     }
 
-    /// <summary>Checks that the file is where the leader's was before this entry.</summary>
+    /// <summary>Returns a sentence if the file is not where the leader's was before this entry; otherwise null.</summary>
     /// <param name="previous">The <see cref="WriteBatch.Previous"/> of the entry.</param>
-    /// <exception cref="ReplayMismatchException">One of the two files lacks an entry.</exception>
-    public void RequirePrevious(long previous)
-    {
-        if (previous != Previous)
-        {
-            throw new ReplayMismatchException(
-                $"The content of {Writer.Path} differs from the leader's. Entry {Context.Index} follows entry {previous} there, but entry "
-                    + $"{Previous} on this node: one of the files was replaced by another copy. The entry was not committed.",
-                Context.Index,
-                ordinal: 0,
-                EffectDigest.OfPosition(Previous)
-            )
-            {
-                Path = Writer.Path,
-            };
-        }
-    }
+    public string? FindGap(long previous) =>
+        previous == Previous
+            ? null
+            : $"Entry {Context.Index} follows entry {previous} on the leader, but entry {Previous} on this node: one of the files was "
+                + "replaced by another copy.";
 
     /// <inheritdoc cref="DatabaseWriter.Replay"/>
     public IReadOnlyList<StatementResult> Replay(LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption = default)
@@ -81,14 +69,6 @@ internal sealed class EntryTransaction
         var results = Writer.Replay(write, ordinal, collectRows, interruption);
         Operation = write.Command.Operation is null ? null : write.Command;
         return results;
-    }
-
-    /// <inheritdoc cref="DatabaseWriter.Apply"/>
-    public WriteOutcome Apply(LoggedWrite write, int ordinal, bool collectRows, CancellationToken interruption = default)
-    {
-        var outcome = Writer.Apply(write, ordinal, collectRows, interruption);
-        Operation = write.Command.Operation is null || outcome is WriteOutcome.Failed ? null : write.Command;
-        return outcome;
     }
 
     /// <summary>Rolls it back. Does nothing if it has ended, or if the files were closed.</summary>
@@ -114,7 +94,7 @@ internal sealed class EntryTransaction
         }
         else
         {
-            Writer.CommitOrDiverge();
+            Writer.CommitUnlessRejected();
         }
     }
 

@@ -67,15 +67,10 @@ internal sealed class LineageTable(Connection connection)
 
         void Update(string row, Func<Lineage, string?> valueOf)
         {
-            if (valueOf(after) is var value && value == valueOf(before))
+            if (valueOf(after) is var value && value != valueOf(before))
             {
-                return;
+                ClusterState.SetText(connection, row, value);
             }
-
-            using var statement = connection.CreateInternal(
-                value is null ? "DELETE FROM _distdb_settings WHERE name = ?1" : "INSERT OR REPLACE INTO _distdb_settings VALUES (?1, ?2)"
-            );
-            (value is null ? statement : statement.Bind(2, value)).Bind(1, row).Run();
         }
     }
 }

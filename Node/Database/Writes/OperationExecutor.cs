@@ -56,6 +56,9 @@ internal sealed class OperationExecutor(ClusterState state)
             case SetTimelineOperation:
                 state.Lineage.Apply(operation);
                 return null;
+            case VerdictOperation verdict:
+                state.Alarms.Apply(verdict.Name, verdict, entry.Index);
+                return null;
             case CompareOperation or RecordReadsOperation:
                 return null;
             case UseSqliteOperation { Fingerprint: var fingerprint }:
@@ -73,6 +76,7 @@ internal sealed class OperationExecutor(ClusterState state)
 
                 state.Registry.Drop(staging, entry.Index);
                 state.Lineage.Apply(load);
+                state.Alarms.Apply(name, load, entry.Index);
                 return load.Arrival is null ? null : Receive(load, entry);
             case CreateDatabaseOperation { Name: var name, IfNotExists: var isOptional, ForeignKeys: var foreignKeys }:
                 if (!state.Registry.Contains(name))
@@ -87,6 +91,7 @@ internal sealed class OperationExecutor(ClusterState state)
                 {
                     state.Registry.Drop(name, entry.Index);
                     state.Queries.DeleteAll(name);
+                    state.Alarms.Apply(name, operation, entry.Index);
                     state.Lineage.Apply(operation);
 
                     // Clients need their tokens to learn the address of a database that has moved.

@@ -40,7 +40,7 @@ internal sealed class StatementExecutor(
         WHERE pk = 1 AND NOT EXISTS (SELECT 1 FROM temp.pragma_index_list(?1) WHERE origin = 'pk')
         """;
 
-    private readonly InternalStatement _changeNothing = connection.CreateInternal("UPDATE _distdb_state SET pin = 0 WHERE 0");
+    private readonly InternalStatement _changeNothing = connection.CreateInternal("UPDATE _distdb_state SET pin = pin WHERE 0");
     private readonly InternalStatement _beginStep = connection.CreateInternal("SAVEPOINT step");
     private readonly InternalStatement _releaseStep = connection.CreateInternal("RELEASE step");
     private readonly InternalStatement _rollBackStep = connection.CreateInternal("ROLLBACK TO step");

@@ -26,7 +26,7 @@ internal sealed class WriteSavepoint(
     /// </summary>
     private const long KeptJournalBytesMax = 8 << 20;
 
-    private readonly InternalStatement _pin = connection.CreateInternal("UPDATE _distdb_state SET pin = 0");
+    private readonly InternalStatement _pin = connection.CreateInternal("UPDATE _distdb_state SET pin = pin");
     private readonly InternalStatement _savepoint = connection.CreateInternal("SAVEPOINT write");
     private readonly InternalStatement _release = connection.CreateInternal("RELEASE write");
     private readonly InternalStatement _rollbackTo = connection.CreateInternal("ROLLBACK TO write");

@@ -1,3 +1,5 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Integrity;
@@ -9,8 +11,11 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="Problem">Why the node could not check it, which says nothing about the content; otherwise null.</param>
 internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool HasAllRows = true, string? Problem = null)
 {
-    /// <summary>The <see cref="CopyRecords.OriginOf"/> the file.</summary>
-    public ulong Origin { get; init; }
+    /// <summary>The file's mark, or null.</summary>
+    public FileMark? Mark { get; init; }
+
+    /// <summary>The last entry that the file has received with a copy, and not executed; 0 if there is none.</summary>
+    public long CopyIndex { get; init; }
 
     /// <summary>
     /// The digests of its tables, as <see cref="Database.Comparison.ContentCodec"/> encodes them. They only tell operators where replicas
@@ -22,42 +27,52 @@ internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool 
     public static DatabaseReport Unchecked(string problem) => new(0, Problem: problem);
 }
 
-/// <summary>
-/// Decides which nodes have the right content of one database: a majority of <see cref="IndependentReplicas"/> with the same content, in
-/// undamaged files if there are any.
-/// </summary>
+/// <summary>Decides which nodes have the right content of one database, and which verdict follows from that (ADR 9).</summary>
 internal sealed class ComparisonTally
 {
-    private readonly Membership _members;
+    private readonly NodeId[] _voters;
     private readonly IReadOnlyDictionary<NodeId, DatabaseReport> _reports;
+
+    private readonly bool _hasAlarm;
+
+    // The first entry at which voters are known to differ, or null.
+    private readonly long? _differenceAt;
 
     // The nodes that have checked the database, sorted.
     private readonly NodeId[] _checked;
 
     /// <param name="members">The current members, whose voters decide.</param>
     /// <param name="reports">One for each node that should be compared.</param>
-    /// <param name="kept">A node whose content is right by an operator's decision, unless its file is damaged; or null.</param>
-    public ComparisonTally(Membership members, IReadOnlyDictionary<NodeId, DatabaseReport> reports, NodeId? kept = null)
+    /// <param name="kept">A node whose content is right by an operator's decision, unless it has damage of its own; or null.</param>
+    /// <param name="alarm">The database's alarm, or null.</param>
+    public ComparisonTally(
+        Membership members,
+        IReadOnlyDictionary<NodeId, DatabaseReport> reports,
+        NodeId? kept = null,
+        Alarm? alarm = null
+    )
     {
-        (_members, _reports) = (members, reports);
+        (_voters, _reports, _hasAlarm) = ([.. members.Voters], reports, alarm is not null);
         _checked = [.. reports.Keys.Where(n => reports[n].Problem is null).Order()];
+        _differenceAt = _checked.Intersect(_voters).Select(voter => MarkOf(voter)?.Index).Append(alarm?.Since).Min();
 
         // Disks fail independently. If all nodes report the same damage and have all rows, the log caused it, for example an index that
         // does not match its table, and no node has a better copy.
         NodeId[] undamaged = [.. _checked.Where(n => reports[n].Damage is null)];
-        var candidates = undamaged.Length > 0 ? undamaged : _checked.Where(n => reports[n].HasAllRows);
-        Kept = kept is { } node && undamaged.Contains(node) ? node : null;
-        Healthy =
-        [
-            .. candidates.GroupBy(n => reports[n] with { Origin = 0, Tables = default }).FirstOrDefault(Decides)?.AsEnumerable() ?? [],
-        ];
+        NodeId[] candidates = undamaged.Length > 0 ? undamaged : [.. _checked.Where(n => reports[n].HasAllRows)];
+        IsKept = kept is { } node && (undamaged.Contains(node) || (candidates.Contains(node) && HaveAllVoters(reports[node].Damage)));
+        var contents = candidates.GroupBy(n => (reports[n].Hash, reports[n].Damage));
+        Healthy = [.. contents.FirstOrDefault(equal => IsKept ? equal.Contains(kept!.Value) : Decides(equal))?.AsEnumerable() ?? []];
+
+        // Damage of the chosen file alone can be a wrong checksum. The others would then give up their files, and get no copy of it.
+        bool HaveAllVoters(string? damage) => _voters.All(voter => _checked.Contains(voter) && reports[voter].Damage == damage);
     }
 
-    /// <summary>The nodes with the same content as a majority of the voters; empty if there is no majority.</summary>
+    /// <summary>The nodes with the right content; empty if that is not known.</summary>
     public IReadOnlyList<NodeId> Healthy { get; }
 
-    /// <summary>The node whose content has decided instead of a majority, or null.</summary>
-    public NodeId? Kept { get; }
+    /// <summary>Whether the operator's choice has decided instead of a majority.</summary>
+    public bool IsKept { get; }
 
     /// <summary>The node that the others are compared with; null if no node has checked the database.</summary>
     public NodeId? Reference =>
@@ -66,8 +81,8 @@ internal sealed class ComparisonTally
     /// <summary>The nodes whose rows or schema are not those of <see cref="Reference"/>.</summary>
     public IReadOnlyList<NodeId> Differing => [.. _checked.Where(n => _reports[n].Hash != _reports[Reference!.Value].Hash)];
 
-    /// <summary>Whether a node has found damage, or other content than another node.</summary>
-    public bool HasFindings => Differing.Count > 0 || _checked.Any(n => _reports[n].Damage is not null);
+    /// <summary>Whether a node has found damage, a mark, or other content than another node.</summary>
+    public bool HasFindings => Differing.Count > 0 || _checked.Any(n => _reports[n] is not { Damage: null, Mark: null });
 
     public VerificationOutcome Outcome =>
         Healthy.Count == 0 ? (HasFindings ? VerificationOutcome.NoMajority : VerificationOutcome.Incomplete)
@@ -77,6 +92,32 @@ internal sealed class ComparisonTally
 
     /// <summary>The results of all members, by id.</summary>
     public IReadOnlyList<NodeVerdict> Verdicts => [.. _reports.Keys.Order().Select(VerdictOf)];
+
+    /// <summary>The verdict of the voters; null if nothing has to change.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="index">The comparison's entry.</param>
+    public VerdictOperation? Judge(string name, LogIndex index)
+    {
+        if (Healthy.Count > 0)
+        {
+            var repair = new RepairOperation(name, index.Value)
+            {
+                Replaced = [.. _checked.Except(Healthy).Select(node => node.Value)],
+                ClearedMarks = [.. Healthy.Select(MarkOf).OfType<FileMark>().Select(mark => mark.Id)],
+                ConfirmsRejection = IsRejectedByAll(Healthy),
+            };
+            return _hasAlarm || repair is not { Replaced: [], ClearedMarks: [] } ? repair : null;
+        }
+
+        // Damage alone is no reason for an alarm, because only the statements that need the damaged part fail.
+        NodeId[] voters = [.. _checked.Intersect(_voters)];
+        var contentCount = voters.Where(n => _reports[n].HasAllRows).DistinctBy(n => _reports[n].Hash).Count();
+        var reason = voters.Select(MarkOf).OfType<FileMark>().FirstOrDefault()?.Reason
+            ?? (contentCount > 1 ? $"The comparison at entry {index} has found different rows on the voters." : null);
+        return reason is null || _hasAlarm || !VerdictOperation.IsOfClients(name)
+            ? null
+            : new AlarmOperation(name, index.Value, _differenceAt ?? index.Value, reason);
+    }
 
     private NodeVerdict VerdictOf(NodeId node)
     {
@@ -90,10 +131,19 @@ internal sealed class ComparisonTally
         return new(node, health, report.Damage, report.Problem);
     }
 
+    /// <summary>
+    /// Whether nodes with equal content are right. Marked files do not count: followers also agree if the cause was a state of the leader's
+    /// connection, and then only the leader has what clients were told. Neither does a file that has received a known difference with a
+    /// copy, because it only repeats its donor.
+    /// </summary>
     private bool Decides(IEnumerable<NodeId> equal) =>
-        Kept is { } kept
-            ? equal.Contains(kept)
-            : IndependentReplicas.AreMajority(_members, equal.Select(n => (n, _reports[n].Origin)), n =>
-                _reports.GetValueOrDefault(n)?.Damage is not null
-            );
+        equal.Intersect(_voters).Count(voter => MarkOf(voter) is null && !(_reports[voter].CopyIndex >= _differenceAt))
+            >= Quorum.Size(_voters.Length)
+        || IsRejectedByAll(equal);
+
+    /// <summary>An absent voter may be the leader on which the commit has succeeded, so a majority is not enough.</summary>
+    private bool IsRejectedByAll(IEnumerable<NodeId> equal) =>
+        _voters.All(voter => equal.Contains(voter) && MarkOf(voter) is { IsOfRejection: true });
+
+    private FileMark? MarkOf(NodeId node) => _reports[node].Mark;
 }

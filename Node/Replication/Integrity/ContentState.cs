@@ -3,14 +3,11 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>The stage of a file in its repair.</summary>
 internal enum ContentState
 {
-    /// <summary>Nothing is known to be wrong with it.</summary>
+    /// <summary>It follows the log.</summary>
     Good,
 
-    /// <summary>It differs from a majority's, and an operator asked for a report only.</summary>
-    Outvoted,
-
-    /// <summary>It has lost a vote. It stays in place until its copy has arrived, in case the winning file is lost before that.</summary>
-    Superseded,
+    /// <summary>A bug keeps its lane from applying an entry. It stays in place until a copy with that entry has arrived.</summary>
+    Stopped,
 
     /// <summary>It is bad, and its lane will set it aside.</summary>
     Condemned,

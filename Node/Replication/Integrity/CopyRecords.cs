@@ -8,10 +8,10 @@ using DistDb.Node.Storage;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
-/// Remembers on disk which of this node's files are copies, because a copy is not independent of what it was copied from (ADR 44).
-/// Thread safe.
+/// Remembers on disk which of this node's files are copies, because comparisons and backups from before a copy are about another
+/// file (ADR 44). Thread safe.
 /// <code>
-/// copies    lines "index origin is-complete name"; the last one of a file counts
+/// copies    lines "index 0 is-complete name"; the last one of a file counts, and the second field is no longer used
 /// </code>
 /// </summary>
 internal sealed class CopyRecords
@@ -28,33 +28,27 @@ internal sealed class CopyRecords
     private readonly SortedDictionary<string, Copy> _copies = new(StringComparer.Ordinal);
     private bool _isChanged;
 
-    // Null if it must be computed again. It is asked for many times a second, and there may be thousands of copies.
-    private bool? _hasUnconfirmed;
-    private bool _hasUnstoredConfirmation;
-
     /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
     /// <param name="folder">The node's folder. Its databases are closed.</param>
-    /// <param name="logId">The id of this node's log.</param>
     /// <param name="runtime">The node's runtime.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public CopyRecords(NodeFolder folder, ulong logId, NodeRuntime runtime)
+    public CopyRecords(NodeFolder folder, NodeRuntime runtime)
     {
-        (_path, LogId, _runtime) = (Path.Combine(folder.Path, FileName), logId, runtime);
+        (_path, _runtime) = (Path.Combine(folder.Path, FileName), runtime);
 
         // A power failure may have left a part of the last line, before anything depended on it.
         var lines = (File.Exists(_path) ? File.ReadAllText(_path) : "").Split('\n');
         foreach (var line in lines.SkipLast(1))
         {
             if (
-                line.Split(' ') is not [var indexText, var originText, var state, var name]
+                line.Split(' ') is not [var indexText, _, var state, var name]
                 || !long.TryParse(indexText, CultureInfo.InvariantCulture, out var index)
-                || !ulong.TryParse(originText, CultureInfo.InvariantCulture, out var origin)
             )
             {
                 throw new IOException($"The file {_path} is damaged. Nothing was changed. Delete it, and run distdb verify.");
             }
 
-            _copies[name] = new(new(index), origin, IsComplete: state == bool.TrueString);
+            _copies[name] = new(new(index), IsComplete: state == bool.TrueString);
         }
 
         _isChanged = lines.Length - 1 > _copies.Count || lines[^1].Length > 0;
@@ -73,50 +67,19 @@ internal sealed class CopyRecords
         Save();
     }
 
-    /// <summary>The origin of this node's own files.</summary>
-    public ulong LogId { get; }
-
-    /// <summary>Whether a file may have the faults of another node's, or would count as such after a restart.</summary>
-    public bool HasUnconfirmed
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _hasUnstoredConfirmation || !AreAllConfirmed;
-            }
-        }
-    }
-
-    /// <summary>The caller holds the lock.</summary>
-    private bool AreAllConfirmed => !(_hasUnconfirmed ??= _copies.Values.Any(copy => copy.Origin != 0));
-
     /// <summary>The last entry that a file has received with a copy, and not executed; zero if there is none.</summary>
     public LogIndex IndexOf(string name) => Find(name).Index;
-
-    /// <summary>The log id of the node whose faults a file would have: this node's, unless it is a copy that was not confirmed.</summary>
-    public ulong OriginOf(string name) => Find(name).Origin is not 0 and var origin ? origin : LogId;
 
     /// <summary>Records a copy. That is on disk when this returns.</summary>
     /// <param name="name">Its file.</param>
     /// <param name="index">The last entry that it includes.</param>
-    /// <param name="origin">Its origin; 0 if it counts as an independent replica at once.</param>
     /// <param name="isComplete">False if the file must be deleted after a crash.</param>
-    public void Add(string name, LogIndex index, ulong origin, bool isComplete)
+    public void Add(string name, LogIndex index, bool isComplete)
     {
         using var saving = _runtime.Enter(_saving);
-        var (copy, exists) = (new Copy(index, origin, isComplete), File.Exists(_path));
+        var (copy, exists) = (new Copy(index, isComplete), File.Exists(_path));
         lock (_lock)
         {
-            if (origin != 0)
-            {
-                _hasUnconfirmed = true;
-            }
-            else if (_copies.GetValueOrDefault(name).Origin != 0)
-            {
-                _hasUnconfirmed = null;
-            }
-
             (_copies[name], _isChanged) = (copy, _isChanged || !exists);
         }
 
@@ -131,28 +94,7 @@ internal sealed class CopyRecords
         }
     }
 
-    /// <summary>A comparison has confirmed files.</summary>
-    /// <param name="database">The file; null for all.</param>
-    /// <param name="index">Its first entry. It says nothing about later copies.</param>
-    /// <returns>Whether all copies are confirmed now.</returns>
-    public bool Confirm(string? database, LogIndex index)
-    {
-        lock (_lock)
-        {
-            foreach (var name in database is null ? [.. _copies.Keys] : (string[])[database])
-            {
-                if (_copies.GetValueOrDefault(name) is { Origin: not 0 } copy && copy.Index < index)
-                {
-                    (_copies[name], _isChanged, _hasUnconfirmed) = (copy with { Origin = 0 }, true, null);
-                    _hasUnstoredConfirmation = true;
-                }
-            }
-
-            return AreAllConfirmed;
-        }
-    }
-
-    /// <summary>Deletes the records of dropped databases. A new one with the same name must not inherit an origin.</summary>
+    /// <summary>Deletes the records of dropped databases. A new one with the same name is no copy.</summary>
     /// <param name="isDroppedAfter">Whether a database that existed at an entry was dropped since.</param>
     public void ForgetDropped(Func<string, long, bool> isDroppedAfter)
     {
@@ -160,7 +102,7 @@ internal sealed class CopyRecords
         {
             foreach (var (name, _) in _copies.Where(copy => isDroppedAfter(copy.Key, copy.Value.Index.Value)).ToList())
             {
-                (_isChanged, _hasUnconfirmed) = (_copies.Remove(name), null);
+                _isChanged = _copies.Remove(name);
             }
         }
     }
@@ -181,12 +123,11 @@ internal sealed class CopyRecords
         }
         catch (Exception e) when (e is DiskFullException or DirectoryNotFoundException)
         {
-            // The next call tries again. After a restart before that, the files are compared once more.
+            // The next call tries again.
         }
     }
 
-    private static string LineOf(string name, Copy copy) =>
-        FormattableString.Invariant($"{copy.Index.Value} {copy.Origin} {copy.IsComplete} {name}\n");
+    private static string LineOf(string name, Copy copy) => FormattableString.Invariant($"{copy.Index.Value} 0 {copy.IsComplete} {name}\n");
 
     private Copy Find(string name)
     {
@@ -224,12 +165,7 @@ internal sealed class CopyRecords
 
             throw;
         }
-
-        lock (_lock)
-        {
-            _hasUnstoredConfirmation &= _isChanged;
-        }
     }
 
-    private readonly record struct Copy(LogIndex Index, ulong Origin, bool IsComplete);
+    private readonly record struct Copy(LogIndex Index, bool IsComplete);
 }

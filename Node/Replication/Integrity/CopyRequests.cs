@@ -10,7 +10,7 @@ namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>
 /// Decides which snapshot this node requests next and from whom, and which one it installs (ADR 44). The cluster's file comes first,
-/// because it lets the node follow the log. Then it asks for its missing, superseded and damaged databases one by one, each from a
+/// because it lets the node follow the log. Then it asks for its missing, stopped and damaged databases one by one, each from a
 /// peer that trusts its own file. Thread safe.
 /// </summary>
 /// <param name="install">Has a snapshot installed or rejected. <see cref="Done"/> must follow.</param>
@@ -36,9 +36,6 @@ internal sealed class CopyRequests(
     // The last entry that the copy of each file must include. It stays the same, or no offer that is long on its way would be new enough.
     private readonly Dictionary<string, LogIndex> _minIndexes = [];
     private long _pausedUntilMs = long.MinValue;
-
-    // For each database, the last entry for which this node has told the other voters that it has no file.
-    private readonly Dictionary<string, LogIndex> _abstentions = [];
 
     // In the order of their installation. Only the first one may be in progress.
     private readonly OrderedDictionary<string, ReceivedSnapshot> _arrived = [];
@@ -73,7 +70,7 @@ internal sealed class CopyRequests(
     }
 
     /// <summary>The databases whose files stay in place until their copies have arrived.</summary>
-    private IEnumerable<string> Kept => health.Contested.Where(file => IsKept(file.Value)).Select(file => file.Key);
+    private IEnumerable<string> Kept => health.Faulty.Where(file => file.Value.AwaitsReplacement).Select(file => file.Key);
 
     /// <summary>The leader no longer has the entries that this node needs next. It says so with each heartbeat.</summary>
     public void OnLacksEntries(NodeId leader, LogIndex baseIndex)
@@ -102,48 +99,12 @@ internal sealed class CopyRequests(
         }
     }
 
-    /// <summary>Names peers that were outvoted together with this node, and may not know it yet.</summary>
-    public void Avoid(string name, IReadOnlyList<NodeId> peers)
-    {
-        lock (_lock)
-        {
-            turns.Avoid(name, peers);
-        }
-    }
-
-    /// <summary>
-    /// Promises that this node will not execute an entry, because it will only install a copy that includes the entry. The other voters can
-    /// then end their vote without this node. If it installed an older copy afterwards, its result could form a second majority, and the
-    /// database would wait for an operator.
-    /// </summary>
-    /// <returns>False if a copy is on its way or has just been installed. That copy may have the result that the others wait for.</returns>
-    public bool TryAbstain(string name, LogIndex index)
-    {
-        // A request alone does not count. It is repeated for as long as any peer seems to have the file, and the vote would stay open.
-        var isArriving = receiver.Progress?.Database == name;
-        lock (_lock)
-        {
-            if (
-                (isArriving && turns.Current?.Name == name)
-                || _arrived.ContainsKey(name)
-                || health.Of(name) is { IsBeingReplaced: false, IsSuperseded: false }
-            )
-            {
-                return false;
-            }
-
-            _abstentions[name] = LogIndex.Max(index, _abstentions.GetValueOrDefault(name));
-            return true;
-        }
-    }
-
     /// <summary>Whether an offer is of use.</summary>
     public bool Accepts(SnapshotOffer offer)
     {
         lock (_lock)
         {
             return !_arrived.ContainsKey(offer.Database)
-                && IncludesAbstention(offer.Database, offer.Index)
                 && (_minIndexes.TryGetValue(offer.Database, out var min) ? offer.Index >= min : offer.Database == DatabaseName.Cluster);
         }
     }
@@ -154,7 +115,7 @@ internal sealed class CopyRequests(
         bool isNew;
         lock (_lock)
         {
-            isNew = IncludesAbstention(snapshot.Database, snapshot.Index) && _arrived.TryAdd(snapshot.Database, snapshot);
+            isNew = _arrived.TryAdd(snapshot.Database, snapshot);
             _busyAtMs = time.GetTickMs();
             turns.End(endsRound: snapshot.IsOfCluster);
             turns.OnDelivered(snapshot.From);
@@ -184,10 +145,8 @@ internal sealed class CopyRequests(
 
             if (isInstalled)
             {
-                _abstentions.Remove(snapshot.Database);
-
                 // If the copy of an unconfirmed file turns out to be bad, its donor would send the same again at once.
-                turns.Avoid(snapshot.Database, snapshot.IsConfirmed ? [] : [snapshot.From]);
+                turns.Avoid(snapshot.Database, snapshot.IsConfirmed ? null : snapshot.From);
             }
             else if (snapshot.IsOfCluster || !deferral.LacksEntries)
             {
@@ -236,8 +195,6 @@ internal sealed class CopyRequests(
                 : turns.Current?.Name == name ? $"Requesting a copy from node {turns.Current.Donor}."
                 : turns.FindDonors(name).Any() ? "It waits for other copies."
                 : name == DatabaseName.Cluster ? "No node with a good copy can be reached; retrying."
-                : health.Of(name).IsSuperseded
-                    ? "No node with the winning file can send it now, so this node keeps its own. If that node is lost for good, remove it."
                 : "No node with a good copy can be reached; retrying. If there is none, restore or drop the database.";
         }
     }
@@ -290,12 +247,7 @@ internal sealed class CopyRequests(
         }
     }
 
-    private static bool IsKept(FileHealth file) => file.IsSuperseded || file.HasDonor;
-
     private static void Delete(List<ReceivedSnapshot> snapshots) => snapshots.ForEach(unused => FileRemoval.DeleteFolder(unused.Folder));
-
-    /// <summary>Whether a copy includes every entry from whose vote this node has abstained. The caller holds the lock.</summary>
-    private bool IncludesAbstention(string name, LogIndex index) => index >= _abstentions.GetValueOrDefault(name);
 
     /// <summary>The request that is due and its donor, or null. The caller holds the lock.</summary>
     private (NodeId Donor, SnapshotRequest Request)? NextRequest(ReceivedSnapshot? deferred, bool isArriving)
@@ -320,7 +272,7 @@ internal sealed class CopyRequests(
         // After a start, the cluster's file may have operations that the lanes have not reached again, and will skip.
         var reached = LogIndex.Max(position.Dispatched, new(databases.PositionOf(DatabaseName.Cluster)));
         _minIndexes.TryAdd(turn.Name, deferred?.Index ?? reached);
-        return (turn.Donor, new(LogIndex.Max(_minIndexes[turn.Name], _abstentions.GetValueOrDefault(turn.Name)), turn.Name));
+        return (turn.Donor, new(_minIndexes[turn.Name], turn.Name));
     }
 
     /// <summary>The cluster's file that may wait for the databases which have changed, or null. The caller holds the lock.</summary>
@@ -349,7 +301,7 @@ internal sealed class CopyRequests(
         }
 
         return deferred is null
-            ? databases.Missing.Contains(name) || IsKept(health.Of(name))
+            ? databases.Missing.Contains(name) || health.Of(name).AwaitsReplacement
             : databases.Names.Contains(name)
                 && !databases.Missing.Contains(name)
                 && deferred.Positions.GetValueOrDefault(name) > databases.PositionOf(name);

@@ -17,6 +17,7 @@ internal sealed partial class CopyTurns(
     HealthMonitor health,
     MemberDirectory directory,
     PeerReports reports,
+    Func<string, bool> hasAlarm,
     TimeProvider time,
     ILogger logger
 )
@@ -24,10 +25,10 @@ internal sealed partial class CopyTurns(
     /// <summary>If nothing arrives for this long, the next donor or database gets its turn.</summary>
     public const long TurnMs = 2000;
 
-    /// <summary>How long peers are not asked whose files may be bad. By then, they have probably been compared.</summary>
+    /// <summary>How long a peer whose file may be bad is asked last. By then, it has probably been compared.</summary>
     private const long AvoidedMs = 10_000;
 
-    private readonly Dictionary<string, (IReadOnlyList<NodeId> Peers, long SinceMs)> _avoided = [];
+    private readonly Dictionary<string, (NodeId Peer, long SinceMs)> _avoided = [];
     private long _prunedAtMs = time.GetTickMs();
 
     // Lower is asked sooner: first the peer that has sent a file last, and last the one that was silent last. Others have 0.
@@ -50,8 +51,8 @@ internal sealed partial class CopyTurns(
     /// </summary>
     public void OnDelivered(NodeId peer) => _ranks[peer] = -++_rankCount;
 
-    /// <summary>Does not ask some peers for a file for a while. It replaces the peers of an earlier call.</summary>
-    public void Avoid(string name, IReadOnlyList<NodeId> peers)
+    /// <summary>Asks a peer last for a file for a while; null for none. It replaces the peer of an earlier call.</summary>
+    public void Avoid(string name, NodeId? peer)
     {
         // Not at each call: a new node installs thousands of copies before the first one expires.
         if (!IsRecent(_prunedAtMs))
@@ -63,22 +64,30 @@ internal sealed partial class CopyTurns(
             }
         }
 
-        if (peers.Count == 0)
+        if (peer is null)
         {
             _avoided.Remove(name);
         }
         else
         {
-            _avoided[name] = (peers, time.GetTickMs());
+            _avoided[name] = (peer.Value, time.GetTickMs());
         }
     }
 
     /// <summary>The peers to ask for a file, in that order. Read replicas are last, because they may be behind a slow link.</summary>
-    public IEnumerable<NodeId> FindDonors(string name) =>
-        directory
-            .Peers.Where(peer => reports.IsTrusted(peer, name))
-            .Except(_avoided.TryGetValue(name, out var avoided) && IsRecent(avoided.SinceMs) ? avoided.Peers : [])
-            .OrderBy(peer => (!directory.Membership.IsVoter(peer), _ranks.GetValueOrDefault(peer), peer.Value));
+    public IEnumerable<NodeId> FindDonors(string name)
+    {
+        var donors = directory.Peers.Where(peer => reports.IsTrusted(peer, name));
+        if (!donors.Any() && hasAlarm(name))
+        {
+            // A marked file is better than none. Otherwise one tenant could keep this node incomplete, and the log from being truncated.
+            donors = directory.Peers.Where(peer => reports.TroubleOf(peer) < int.MaxValue);
+        }
+
+        // Another donor is preferred to one whose last copy was bad, but without another one the database must not wait.
+        var avoided = _avoided.TryGetValue(name, out var last) && IsRecent(last.SinceMs) ? last.Peer : (NodeId?)null;
+        return donors.OrderBy(peer => (peer == avoided, !directory.Membership.IsVoter(peer), _ranks.GetValueOrDefault(peer), peer.Value));
+    }
 
     /// <summary>Continues the running turn, with the next donor if nothing arrives, or begins the next file's.</summary>
     /// <param name="isArriving">Whether a snapshot is arriving.</param>

@@ -65,7 +65,7 @@ internal sealed class DamagePolicy(
         if (error.IsOfChecksum)
         {
             NoteDamagedPage(name);
-            return health.CanServe(name);
+            return health.CanRead(name);
         }
 
         NodeId[] others = [.. directory.Membership.Voters.Where(v => v != self && transport.StateOf(v).IsConnected)];

@@ -15,10 +15,6 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
         StringComparer.Ordinal
     );
 
-    private volatile ImmutableSortedDictionary<string, FileHealth> _contested = ImmutableSortedDictionary.Create<string, FileHealth>(
-        StringComparer.Ordinal
-    );
-
     private volatile ImmutableSortedDictionary<string, FileHealth> _faulty = ImmutableSortedDictionary.Create<string, FileHealth>(
         StringComparer.Ordinal
     );
@@ -36,12 +32,9 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     public IReadOnlyDictionary<string, FileHealth> Files => _files;
 
     /// <summary>
-    /// Those of the <see cref="Files"/> that nodes disagree about. The sweeps look only at these: a new node lacks all databases, and
-    /// going through 50,000 forty times a second would take the processor that it needs to copy them.
+    /// Those of the <see cref="Files"/> that are not sound, except the outdated ones. The sweeps look only at these: a new node lacks all
+    /// databases, and going through 50,000 forty times a second would take the processor that it needs to copy them.
     /// </summary>
-    public IReadOnlyDictionary<string, FileHealth> Contested => _contested;
-
-    /// <summary>Those of the <see cref="Files"/> that <see cref="FileHealth.NeedsAttention"/>, except the outdated ones.</summary>
     public IReadOnlyDictionary<string, FileHealth> Faulty => _faulty;
 
     /// <summary>How many of the <see cref="Files"/> are outdated.</summary>
@@ -50,7 +43,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// <summary>
     /// How badly this node is suited to lead: 0 if no file is suspect, and <see cref="int.MaxValue"/> if the cluster's is.
     /// </summary>
-    public int Trouble => IsTrusted(DatabaseName.Cluster) ? _trouble : int.MaxValue;
+    public int Trouble => CanServe(DatabaseName.Cluster) ? _trouble : int.MaxValue;
 
     /// <summary>Whether all files were set aside, so that nothing is applied until a snapshot is installed.</summary>
     public bool IsReplacingAll => Of(DatabaseName.Cluster).State == ContentState.Missing;
@@ -61,8 +54,8 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
     /// <inheritdoc cref="FileHealth.CanServe"/>
     public bool CanServe(string? database) => FindFailing(database, static file => file.CanServe) is null;
 
-    /// <inheritdoc cref="FileHealth.IsTrusted"/>
-    public bool IsTrusted(string? database) => FindFailing(database, static file => file.IsTrusted) is null;
+    /// <inheritdoc cref="FileHealth.CanRead"/>
+    public bool CanRead(string? database) => FindFailing(database, static file => file.CanRead) is null;
 
     /// <inheritdoc cref="FileHealth.IsOutdated"/>
     public bool IsOutdated(string? database) => FindFailing(database, static file => !file.IsOutdated) is not null;
@@ -95,9 +88,7 @@ internal sealed class HealthMonitor(NodeRuntime runtime)
             }
 
             _files = next == FileHealth.Good ? _files.Remove(name) : _files.SetItem(name, next);
-            var isContested = next.IsDisputed || next.Divergence is not null || !(next.IsTrusted || next.IsBeingReplaced);
-            _contested = isContested ? _contested.SetItem(name, next) : _contested.Remove(name);
-            var isFaulty = !next.IsOutdated && next.NeedsAttention;
+            var isFaulty = !next.IsOutdated && !next.IsSound;
             _faulty = isFaulty ? _faulty.SetItem(name, next) : _faulty.Remove(name);
             _outdatedCount += (next.IsOutdated ? 1 : 0) - (current.IsOutdated ? 1 : 0);
             _trouble += next.Trouble - current.Trouble;

@@ -16,7 +16,7 @@ internal sealed partial class LeaderHandover(
     /// <summary>If only some databases wait. All wait during an attempt, which fails if the successor is far behind.</summary>
     private const long TransferRarelyMs = 10_000;
 
-    /// <summary>Votes and small copies usually arrive at once. Only a longer wait is worth an election.</summary>
+    /// <summary>Small copies usually arrive at once. Only a longer wait is worth an election.</summary>
     private const long PatienceMs = 2000;
 
     private long _transferAtMs = long.MinValue / 2;
@@ -38,7 +38,7 @@ internal sealed partial class LeaderHandover(
     public void Sweep()
     {
         var now = options.Runtime.Time.GetTickMs();
-        _soundAtMs = health.FindFailing(null, file => file.IsSound) is null ? now : _soundAtMs;
+        _soundAtMs = health.FindFailing(null, file => file.CanRead) is null ? now : _soundAtMs;
         if (!raft.Leadership.IsLeader || now - _transferAtMs <= TransferAgainMs)
         {
             return;

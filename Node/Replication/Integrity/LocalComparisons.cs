@@ -14,7 +14,7 @@ namespace DistDb.Node.Replication.Integrity;
 /// <param name="databases">This node's databases.</param>
 /// <param name="position">How far they have applied the log.</param>
 /// <param name="startedAfter">The end of the log when this process started.</param>
-/// <param name="copies">Knows their origins.</param>
+/// <param name="copies">Knows which of them are copies.</param>
 /// <param name="health">Knows which of them are stopped.</param>
 /// <param name="findObstacle">Returns why this node will not reach a comparison soon, as a clause, or null.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
@@ -57,13 +57,27 @@ internal sealed class LocalComparisons(
     {
         lock (_lock)
         {
-            if (!(_firstRead <= index) || (database is not null && index <= _replacedAt.GetValueOrDefault(database)))
+            if (!(_firstRead <= index))
             {
                 return false;
             }
         }
 
-        return database is null || !(copies.IndexOf(database) >= index);
+        return database is null || !HasCopySince(database, index);
+    }
+
+    /// <summary>Whether a copy has replaced the file that a comparison at an entry would have seen.</summary>
+    public bool HasCopySince(string database, LogIndex index)
+    {
+        lock (_lock)
+        {
+            if (index <= _replacedAt.GetValueOrDefault(database))
+            {
+                return true;
+            }
+        }
+
+        return copies.IndexOf(database) >= index;
     }
 
     /// <summary>
@@ -120,12 +134,6 @@ internal sealed class LocalComparisons(
             }
         });
     }
-
-    /// <summary>
-    /// Why a node does not compare a database whose file it has lost or given up, as a clause. Reports have no field for a code, so other
-    /// nodes recognize this text, and changing it needs a new <see cref="ProtocolVersion"/>.
-    /// </summary>
-    public static string WaitsForCopyOf(string name) => $"it waits for a copy of \"{name}\"";
 
     /// <summary>Sends the reports if they are ready. Otherwise says so, and sends them when they are.</summary>
     public void Answer(NodeId from, ComparisonRequest request)
@@ -205,7 +213,7 @@ internal sealed class LocalComparisons(
         waiting.ForEach(early => Answer(early.Key, early.Value));
     }
 
-    /// <summary>Waits for a lane. Returns false if it is stopped for a vote, which must not keep the others from being compared.</summary>
+    /// <summary>Waits for a lane. Returns false if it is stopped, which must not keep the others from being compared.</summary>
     private async Task<bool> ReachAsync(string name, LogIndex index, CancellationToken ended)
     {
         if (position.AppliedOf(name) < index)
@@ -262,10 +270,7 @@ internal sealed class LocalComparisons(
         var reply = Unable(index, "an internal error occurred; see its log");
         try
         {
-            DatabaseReport[] reports =
-            [
-                .. comparison.Operation.Databases.Select(name => Read(comparison, name) with { Origin = copies.OriginOf(name) }),
-            ];
+            DatabaseReport[] reports = [.. comparison.Operation.Databases.Select(name => Read(comparison, name))];
             reply = new(index, ComparisonStage.Done) { Reports = VerificationCodec.Encode(reports) };
         }
         finally
@@ -282,14 +287,14 @@ internal sealed class LocalComparisons(
             return new(Hash: 0);
         }
 
-        if (databases.Missing.Contains(name) || health.Of(name).IsSuperseded)
+        if (databases.Missing.Contains(name))
         {
-            return DatabaseReport.Unchecked(WaitsForCopyOf(name));
+            return DatabaseReport.Unchecked($"it waits for a copy of \"{name}\"");
         }
 
         if (comparison.Stopped.Contains(name))
         {
-            return DatabaseReport.Unchecked($"it waits for the voters' decision about an entry of \"{name}\"");
+            return DatabaseReport.Unchecked($"it cannot apply an entry of \"{name}\"");
         }
 
         try
@@ -310,7 +315,12 @@ internal sealed class LocalComparisons(
             }
 
             var tables = comparison.Operation.Databases.Count == 1 ? ContentCodec.Encode(digest.Tables) : [];
-            return new(digest.Hash, digest.Damage, digest.HasAllRows) { Tables = tables.Length <= TablesBytesMax ? tables : default };
+            return new(digest.Hash, digest.Damage, digest.HasAllRows)
+            {
+                Mark = database.Mark,
+                CopyIndex = copies.IndexOf(name).Value,
+                Tables = tables.Length <= TablesBytesMax ? tables : default,
+            };
         }
         catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
         {

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Members;
@@ -13,8 +15,8 @@ namespace DistDb.Node.Replication.Integrity;
 /// Repairs this node's database files (ADR 44), and makes every change to a <see cref="FileHealth"/>. Its members appear in the order of a
 /// repair: a file is suspected, condemned and set aside, and then a copy is installed and confirmed. Thread safe, but a member that moves
 /// files requires the lanes of those files.
-/// <para><see cref="VerdictHandler"/> and <see cref="DivergenceHandler"/> decide which files are bad, and <see cref="CopyRequests"/>
-/// fetches the copies from other nodes.</para>
+/// <para><see cref="DamagePolicy"/> and the verdicts in the log (ADR 9) decide which files are bad, and <see cref="CopyRequests"/> fetches
+/// the copies from other nodes.</para>
 /// </summary>
 internal sealed partial class RepairCoordinator(
     NodeFolder folder,
@@ -22,8 +24,6 @@ internal sealed partial class RepairCoordinator(
     RaftStorage log,
     HealthMonitor health,
     CopyRecords copies,
-    LocalReplayResults replayed,
-    DifferenceRecords differences,
     MemberDirectory directory,
     WriteScheduler scheduler,
     CopyRequests requests,
@@ -47,14 +47,12 @@ internal sealed partial class RepairCoordinator(
         $"This node has stopped repairing itself, because {FileHealth.RepairCountMax} copies in a row were bad after their arrival. "
         + "Check its disk and memory, and whether a SQLite extension computes other results on this machine. Then restart the node.";
 
+    private readonly ConcurrentDictionary<string, long> _keptAt = [];
+
     /// <summary>Raised with a file that is no longer good. A peer may be fetching it; that must end, or the damage would spread.</summary>
     public event Action<string>? Withdrawn;
 
     private DateTimeOffset Now => options.Runtime.Time.GetUtcNow();
-
-    /// <summary>Nodes as text, such as <c>nodes 1 and 2</c>.</summary>
-    internal static string Names(IReadOnlyList<NodeId> nodes) =>
-        nodes.Count == 1 ? $"node {nodes[0]}" : $"nodes {string.Join(", ", nodes.SkipLast(1))} and {nodes[^1]}";
 
     /// <summary>The problem of a file that <see cref="FileHealth.HasDamagedPage"/>, as a sentence.</summary>
     internal static string DescribeDamagedPage(string name) =>
@@ -64,8 +62,8 @@ internal sealed partial class RepairCoordinator(
     /// <param name="cluster">The health of the cluster's file.</param>
     public void Start(FileHealth cluster)
     {
-        var recorded = differences.Load();
         databases.Missing.Lost += OnLost;
+        databases.Marks.Changed += OnMarked;
         health.Update(DatabaseName.Cluster, _ => cluster);
         if (health.IsReplacingAll)
         {
@@ -79,43 +77,31 @@ internal sealed partial class RepairCoordinator(
             OnLost(name, missing);
         }
 
-        copies.ForgetDropped(databases.IsDroppedAfter);
-        foreach (var (name, index, divergence) in recorded)
+        // A power failure can take a creation from the cluster's file. Its replay then replaces the copy with an empty file.
+        copies.ForgetDropped((name, index) => !databases.HasFile(name) || databases.IsDroppedAfter(name, index));
+        foreach (var (name, mark) in databases.Marks.All)
         {
-            if (health.Of(name).CanServe && databases.Names.Contains(name) && !databases.IsReplacedAfter(name, index.Value))
-            {
-                Contradict(name, index);
-                health.Update(name, file => divergence is null ? file : file.Diverged(divergence));
-            }
-        }
-
-        if (copies.HasUnconfirmed)
-        {
-            verifier.Demand();
+            OnMarked(name, mark);
         }
     }
 
-    /// <summary>Whether the state of the repairs lets this node begin or request a verification.</summary>
-    public bool AllowsVerification(bool isLeader)
+    /// <summary>Sets stopped files aside if they hold up an operation, which all other databases may need. Called regularly.</summary>
+    public void Sweep()
     {
-        // If a verification without repair found a file bad, the operator decides.
-        var awaitsOperator = health.Contested.Values.Any(file => file.State == ContentState.Outvoted);
-
-        // While outdated databases arrive, a verification of all could not confirm this node.
-        var isCatchingUp = requests.Current is not null && health.OutdatedCount > 0 && !isLeader;
-        return !awaitsOperator && !isCatchingUp;
+        foreach (var (name, file) in health.Faulty.Where(file => file.Value.IsStopped && scheduler.BlocksOperation(file.Key)))
+        {
+            Condemn(new(file.Reason!, name) { IsObsolete = true });
+        }
     }
 
     // Suspicion
 
-    /// <summary>A lane waits at an entry that has a different effect here than recorded. Needs that lane.</summary>
-    public void Diverge(Divergence divergence) => health.Update(divergence.Database, file => file.Diverged(divergence));
-
-    /// <summary>The lane has applied that entry with this node's effect. Needs that lane.</summary>
-    public void EndDivergence(string name) => health.Update(name, file => file.DivergenceEnded());
-
-    /// <inheritdoc cref="FileHealth.Disputed"/>
-    public void Dispute(string name, bool isDisputed) => health.Update(name, file => file.Disputed(isDisputed));
+    /// <inheritdoc cref="FileHealth.Stopped"/>
+    public void Stop(string name, string reason)
+    {
+        Withdraw(name, file => file.Stopped(reason, Now));
+        LogLost(reason, name);
+    }
 
     /// <inheritdoc cref="FileHealth.FoundDamagedPage"/>
     public void NoteDamagedPage(string name, bool hasDonor)
@@ -132,121 +118,49 @@ internal sealed partial class RepairCoordinator(
     /// <inheritdoc cref="FileHealth.LostDamagedPage"/>
     public void ForgetDamagedPage(string name) => health.Update(name, file => file.LostDamagedPage());
 
-    /// <summary>A comparison has outvoted a file. It stays in place, but no peer may copy it.</summary>
-    public void Outvote(string name) => Withdraw(name, file => file.FoundDifferent());
-
-    /// <summary>A file differs from another node's. It accepts no writes until a later comparison has a verdict.</summary>
-    /// <param name="name">The database.</param>
-    /// <param name="index">An entry at which the difference existed.</param>
-    public void Contradict(string name, LogIndex index)
-    {
-        var isNew = health.Of(name).DifferenceAt is null;
-        health.Update(name, file => file.Contradicted(index, Now));
-        if (isNew)
-        {
-            LogContradicted(name);
-        }
-    }
-
-    /// <inheritdoc cref="FileHealth.Uncontradicted"/>
-    public void EndDifference(string name, LogIndex index) => health.Update(name, file => file.Uncontradicted(index));
-
-    /// <summary>A lane is about to apply an entry with this node's effect, although the vote has no winner. Needs that lane.</summary>
-    /// <inheritdoc cref="DivergenceHandler.OnUndecided" path="/param"/>
-    public void ContinueUndecided(string name, LogIndex index, Divergence? divergence)
-    {
-        // This node must not claim the recorded effect for that entry later, also after a restart.
-        copies.Add(name, index, copies.OriginOf(name), isComplete: true);
-        health.Update(name, file =>
-            (divergence is null || file.Divergence is null ? file : file.Diverged(divergence with { IsApplied = true })).Contradicted(
-                index,
-                Now
-            )
-        );
-        if (divergence is not { IsApplied: true })
-        {
-            differences.Save();
-        }
-    }
-
-    // Supersede
-
-    /// <summary>
-    /// A file has lost a vote. It serves no clients from now on, but stays in place until its copy has arrived: after a tie, only one node
-    /// has the winning file, and the database would be gone with that node's disk.
-    /// </summary>
-    /// <param name="name">The file.</param>
-    /// <param name="index">The entry of the vote.</param>
-    /// <param name="reason">The problem, as a sentence.</param>
-    /// <param name="unfitDonors">The nodes whose files have lost too.</param>
-    public void Supersede(string name, LogIndex index, string reason, IReadOnlyList<NodeId> unfitDonors)
-    {
-        if (name == DatabaseName.Cluster)
-        {
-            Condemn(new(reason), unfitDonors);
-        }
-        else if (health.Of(name) is { IsSuperseded: false, IsBeingReplaced: false })
-        {
-            requests.Avoid(name, unfitDonors);
-            Withdraw(name, file => file.Superseded(index, reason, Now));
-            LogLost(reason, name);
-        }
-    }
-
-    /// <inheritdoc cref="FileHealth.Reinstated"/>
-    public void Reinstate(string name) => health.Update(name, file => file.Reinstated());
-
-    /// <summary>Replaces a superseded file with its copy, and moves it to quarantine. Needs its lane.</summary>
-    /// <returns>False if the file is not superseded, or the copy cannot be used. <see cref="Install"/> must then follow.</returns>
-    public bool TryReplace(ReceivedSnapshot snapshot)
-    {
-        var name = snapshot.Database;
-        if (!health.Of(name).IsSuperseded || !databases.Missing.MayReplace(name, snapshot.Path))
-        {
-            return false;
-        }
-
-        var quarantine = DatabaseQuarantine.NextFolder(folder, Now);
-        copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: true);
-        try
-        {
-            databases.Missing.Replace(name, snapshot.Path, quarantine);
-        }
-        catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
-        {
-            LogDamagedCopy(name, e.Message);
-            Condemn(new(e.Message, name));
-            return false;
-        }
-
-        var what = $"the database \"{name}\" was";
-        LogMovedAside(what, quarantine);
-        databases.ChangeNotifier.Notify(name);
-        FileRemoval.DeleteFolder(snapshot.Folder);
-        OnInstalled(snapshot);
-        return true;
-    }
-
     // Condemn
 
-    /// <summary>Refuses clients and peers a file from now on, and has its lane set it aside. Does nothing if that has begun.</summary>
-    /// <param name="request">The file, and its problem.</param>
-    /// <param name="unfitDonors">The nodes whose files may be just as bad.</param>
-    public void Condemn(RepairRequest request, params IReadOnlyList<NodeId> unfitDonors)
+    /// <summary>Applies a verdict, before its entry is committed in the cluster's file. Needs the lanes of that entry.</summary>
+    public void Apply(RepairOperation verdict, EntryContext entry)
     {
-        if (health.Of(request.Database).IsBeingReplaced)
-        {
-            return;
-        }
+        var (name, self) = (verdict.Name, directory.Self.Value);
 
-        if (unfitDonors.Count > 0)
-        {
-            // With five voters, two nodes can be outvoted together. The other one may not know it yet, and would hand out its bad file.
-            requests.Avoid(request.Database, unfitDonors);
-        }
+        // A copy that has arrived since the comparison is not the file that it has found wrong.
+        var isWrong = verdict.Keeper is { } keeper
+            ? keeper != log.LogId
+            : verdict.Replaced.Contains(self) && !verifier.HasCopySince(name, new(verdict.ComparedAt));
 
-        Withdraw(request.Database, file => file.Condemned(request.Reason, Now));
-        scheduler.Repair(request);
+        // After a recovery from the loss of all other nodes, a wrong file is better than none.
+        var reason =
+            !isWrong || directory.Peers.Count == 0 ? null
+            : verdict.Keeper is null
+                ? $"At entry {verdict.ComparedAt}, this node's database \"{name}\" was damaged or differed from the majority's."
+            : $"At entry {entry.Index}, an operator has chosen another node's database \"{name}\".";
+        if (VerdictOperation.IsOfClients(name))
+        {
+            databases.Repair(verdict, entry, reason);
+            if (verdict.Keeper == log.LogId)
+            {
+                _keptAt[name] = entry.Index;
+            }
+        }
+        else if (reason is not null && copies.IndexOf(name).Value < entry.Index)
+        {
+            Condemn(new(reason, name));
+        }
+    }
+
+    /// <summary>The last entry at which an operator has chosen this node's file of a database since its start; 0 for none.</summary>
+    public long KeptIndexOf(string name) => _keptAt.GetValueOrDefault(name);
+
+    /// <summary>Refuses clients and peers a file from now on, and has its lane set it aside. Does nothing if that has begun.</summary>
+    public void Condemn(RepairRequest request)
+    {
+        if (!health.Of(request.Database).IsBeingReplaced)
+        {
+            Withdraw(request.Database, file => file.Condemned(request.Reason, Now));
+            scheduler.Repair(request);
+        }
     }
 
     /// <summary>A step has found a bad file. It need not have that file's lane.</summary>
@@ -304,10 +218,6 @@ internal sealed partial class RepairCoordinator(
         LogRepairBegins(reason);
         verifier.Forget();
         handover.TransferNow();
-        foreach (var name in health.Files.Keys)
-        {
-            EndDivergence(name);
-        }
 
         // Deleted or damaged folders may be the cause.
         folder.Create();
@@ -353,9 +263,9 @@ internal sealed partial class RepairCoordinator(
     {
         LogSnapshotInstalled(snapshot.Index, databases.Missing.All.Count);
         verifier.Forget();
-        foreach (var other in health.Files.Keys.Where(other => other != DatabaseName.Cluster))
+        foreach (var other in health.Files.Keys.Where(other => !databases.HasFile(other)))
         {
-            health.Update(other, file => databases.Names.Contains(other) ? file.DivergenceEnded() : FileHealth.Good);
+            health.Update(other, _ => FileHealth.Good);
         }
 
         copies.ForgetDropped(databases.IsDroppedAfter);
@@ -388,25 +298,18 @@ internal sealed partial class RepairCoordinator(
 
     /// <summary>A comparison has found this node's content equal to a majority's.</summary>
     /// <param name="database">The file; null for all.</param>
-    /// <param name="index">The comparison's first entry.</param>
-    public void Confirm(string? database, LogIndex index)
+    public void Confirm(string? database)
     {
-        if (!copies.Confirm(database, index) && database is null)
-        {
-            // A copy has arrived during the verification.
-            verifier.Demand();
-        }
-
         foreach (var name in health.Files.Keys.Where(name => name == (database ?? name)))
         {
-            health.Update(name, file => file.FoundEqual(index));
+            health.Update(name, file => file.FoundEqual());
         }
     }
 
     /// <summary>A database was dropped or restored, so its old file is no longer suspect. A restore may have left it missing.</summary>
     public void Forget(string name)
     {
-        health.Update(name, file => databases.Missing.Contains(name) ? file : FileHealth.Good);
+        health.Update(name, file => databases.Missing.Contains(name) ? file : FileHealth.Good.Marked(file.Mark, Now));
         copies.ForgetDropped(databases.IsDroppedAfter);
     }
 
@@ -421,6 +324,16 @@ internal sealed partial class RepairCoordinator(
         if (directory.Peers.Count == 0 && !request.IsObsolete)
         {
             throw new DatabaseTamperedException($"{request.Reason} {NoDonor}");
+        }
+    }
+
+    private void OnMarked(string name, FileMark? mark)
+    {
+        var isNew = health.Of(name).Mark is null;
+        health.Update(name, file => file.Marked(mark, Now));
+        if (isNew && mark is not null)
+        {
+            LogMarked(name, mark.Reason);
         }
     }
 
@@ -467,9 +380,8 @@ internal sealed partial class RepairCoordinator(
             return false;
         }
 
-        // The record comes first, or a crash could leave a copy that counts as an independent replica. A record without a file does no
-        // harm.
-        copies.Add(snapshot.Database, snapshot.Index, snapshot.Origin, isComplete: true);
+        // The record comes first, because a record without a file does no harm.
+        copies.Add(snapshot.Database, snapshot.Index, isComplete: true);
         databases.Missing.InstallCurrent(snapshot.Database, snapshot.Path, timeMs);
         return true;
     }
@@ -479,7 +391,7 @@ internal sealed partial class RepairCoordinator(
         var (name, isInstalled) = (snapshot.Database, false);
 
         // Until it has caught up, the copy lacks entries that a start would not apply.
-        copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: false);
+        copies.Add(name, snapshot.Index, isComplete: false);
         try
         {
             isInstalled = databases.Missing.TryInstall(name, snapshot.Path, tryCatchUp);
@@ -494,7 +406,7 @@ internal sealed partial class RepairCoordinator(
             errors.Log(name, e);
         }
 
-        copies.Add(name, snapshot.Index, snapshot.Origin, isComplete: true);
+        copies.Add(name, snapshot.Index, isComplete: true);
         return isInstalled;
     }
 
@@ -517,12 +429,10 @@ internal sealed partial class RepairCoordinator(
         {
             verifier.Replaced(name);
         }
-        else if (wasBad || snapshot.Origin != 0 || options.Maintenance.VerifyInterval > TimeSpan.Zero)
+        else if (wasBad || options.Maintenance.VerifyInterval > TimeSpan.Zero)
         {
             verifier.Demand();
         }
-
-        replayed.WithdrawDecision(old.LostVoteAt);
 
         // An outdated cluster's file serves until the moment when the snapshot replaces it.
         health.Update(name, file => (snapshot.IsOfCluster ? file.FoundOutdated("", Now) : file).Installed(snapshot.IsConfirmed));
@@ -587,9 +497,9 @@ internal sealed partial class RepairCoordinator(
     [LoggerMessage(
         EventId = 475,
         Level = LogLevel.Warning,
-        Message = "This node's database \"{Database}\" differs from another node's. It accepts no writes until a comparison has a verdict."
+        Message = "This node's database \"{Database}\" is marked, and serves only local reads until a verdict. {Reason}"
     )]
-    private partial void LogContradicted(string database);
+    private partial void LogMarked(string database, string reason);
 
     [LoggerMessage(EventId = 485, Level = LogLevel.Error, Message = "{Reason} {Advice}")]
     private partial void LogDamagedPage(string reason, string advice);

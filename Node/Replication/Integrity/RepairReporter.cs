@@ -3,7 +3,7 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>Describes the repairs on this node, for its status, its log and other nodes.</summary>
-internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests requests, DivergenceHandler divergences, ILogger logger)
+internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests requests, ILogger logger)
 {
     /// <summary>A status names at most this many databases.</summary>
     private const int DatabasesMax = 100;
@@ -15,7 +15,7 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
     {
         get
         {
-            static bool IsFine(FileHealth file) => !file.NeedsAttention;
+            static bool IsFine(FileHealth file) => file.IsSound;
             if (health.FindFailing(null, IsFine) is null or DatabaseName.Cluster)
             {
                 return IsFine(health.Of(DatabaseName.Cluster)) ? null : Describe(DatabaseName.Cluster);
@@ -43,8 +43,7 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
 
     /// <summary>Why this node will not take part in a comparison soon, as a clause; null if it may.</summary>
     public string? FindObstacle() =>
-        health.Of(DatabaseName.Cluster).Divergence is { } divergence ? $"it waits for the voters' decision about entry {divergence.Index}"
-        : health.IsReplacingAll ? "its data is being replaced"
+        health.IsReplacingAll ? "its data is being replaced"
         : requests.LacksEntries ? "it needs a snapshot to catch up"
         : null;
 
@@ -81,7 +80,9 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
             return RepairStatus.Of(RepairCoordinator.DescribeDamagedPage(name), file.Since, step);
         }
 
-        return divergences.Describe(name);
+        // The file may have become sound since it was listed.
+        var difference = file.Mark?.Reason ?? "The file has just been repaired.";
+        return RepairStatus.Of(difference, file.Since, "The file is marked, and serves only local reads until it is repaired.");
     }
 
     [LoggerMessage(

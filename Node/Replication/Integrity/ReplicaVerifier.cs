@@ -43,7 +43,7 @@ internal sealed class ReplicaVerifier(
     /// </summary>
     public event Action<VerificationResult, bool>? Finished;
 
-    /// <summary>The last verification, or a later comparison that found something; null if there was none.</summary>
+    /// <summary>The last verification, or a later comparison that found something or ended that; null if there was none.</summary>
     public VerificationResult? Last => _last;
 
     /// <summary>How far the verification that this node coordinates has come, preferably an operator's; null if there is none.</summary>
@@ -97,10 +97,13 @@ internal sealed class ReplicaVerifier(
         local.NoteReplaced(database);
         lock (_lock)
         {
-            _schedule.Replaced(database);
-            _schedule.Demand(runtime.Time.GetTickMs());
+            // Only another verification ends the findings that the last one shows to operators.
+            _schedule.Replaced(database, runtime.Time.GetTickMs(), needsAll: _last is { Database: null, HasFindings: true });
         }
     }
+
+    /// <inheritdoc cref="LocalComparisons.HasCopySince"/>
+    public bool HasCopySince(string database, LogIndex index) => local.HasCopySince(database, index);
 
     /// <summary>Has all databases compared soon, and those that were bad with their indexes.</summary>
     public void Demand()
@@ -138,13 +141,11 @@ internal sealed class ReplicaVerifier(
         return running.WaitAsync(cancellationToken);
     }
 
-    /// <inheritdoc cref="VerificationRunner.ProbeAsync"/>
-    public Task<Failure?> ProbeAsync(Caller caller) => runner.ProbeAsync(caller);
-
-    /// <summary>Compares one database. Nodes that do not show this node's content replace theirs, unless this node's is damaged.</summary>
+    /// <summary>Compares one database, and has all other nodes replace theirs, unless this node's file is damaged.</summary>
+    /// <param name="logId">The id of this node's log.</param>
     /// <inheritdoc cref="VerifyAsync(bool, Caller, CancellationToken)" path="/exception"/>
-    public Task<VerifyAnswer> KeepAsync(string database, Caller caller, CancellationToken cancellationToken) =>
-        VerifyAsync(() => PlanOne(database) with { Kept = self }, caller, cancellationToken);
+    public Task<VerifyAnswer> KeepAsync(string database, ulong logId, Caller caller, CancellationToken cancellationToken) =>
+        VerifyAsync(() => PlanOne(database) with { Kept = (self, logId) }, caller, cancellationToken);
 
     private async Task<VerifyAnswer> VerifyAsync(Func<VerificationPlan> plan, Caller caller, CancellationToken cancellationToken)
     {
@@ -227,16 +228,17 @@ internal sealed class ReplicaVerifier(
         }
     }
 
-    /// <summary>Has the databases with a known difference compared until each has a verdict. Called every few dozen milliseconds.</summary>
-    /// <inheritdoc cref="VerificationSchedule.TakeContradicted" path="/param[@name='contradicted']"/>
-    public void Examine(IReadOnlyList<string> contradicted)
+    /// <summary>Has databases compared, with growing pauses, while they need a verdict. Called every few dozen milliseconds.</summary>
+    /// <param name="urgent">Those of them whose writers wait for the comparison.</param>
+    public void Examine(IReadOnlyList<string> undecided, IReadOnlyList<string> urgent)
     {
         lock (_lock)
         {
-            if (_schedule.TakeContradicted(contradicted, runtime.Time.GetTickMs()) is { } name)
+            if (_schedule.TakeUndecided(undecided, runtime.Time.GetTickMs(), urgent) is { } name)
             {
-                // Its writers wait for the verdict, so a node that hangs must not delay that.
-                _ = ExamineAsync(PlanOne(name) with { Source = self }).LogFailureAsync(logger, "Comparing a database");
+                // A node that hangs must not delay those writers.
+                _ = ExamineAsync(PlanOne(name) with { Source = urgent.Contains(name) ? self : null })
+                    .LogFailureAsync(logger, "Comparing a database");
             }
         }
     }
@@ -269,10 +271,10 @@ internal sealed class ReplicaVerifier(
     {
         if (result.Database is not null && databases.IsReplacedAfter(result.Database, result.Index.Value))
         {
-            // The verdict is about the old content. Acting on it could move a good new file to quarantine. But a restore keeps the
-            // internal tables, and with them any difference there, so the new content must be compared. Demanding a verification of all
-            // databases is not enough: one that has already passed this database would satisfy the demand.
-            if ((result.HasFindings || result.IsOperatorsChoice) && result.HealthOf(self) != ComparisonVerdict.Healthy)
+            // The result is about the old content. But a restore keeps the internal tables, and with them any difference there, so the
+            // new content must be compared. Demanding a verification of all databases is not enough: one that has already passed this
+            // database would satisfy the demand.
+            if (result.HasFindings && result.HealthOf(self) != ComparisonVerdict.Healthy)
             {
                 Replaced(result.Database);
             }
@@ -281,7 +283,7 @@ internal sealed class ReplicaVerifier(
         }
 
         // The check above is about the database, and this one only about this node's file. If that file was not compared, the result
-        // still counts: it is logged, and an operator's choice also replaces the files of nodes that were down.
+        // is still logged.
         var isOfContent = local.HasContentOf(result.FirstIndex, result.Database);
         lock (_lock)
         {
@@ -301,7 +303,7 @@ internal sealed class ReplicaVerifier(
                 _schedule.OnCompared(name, result, isOfContent);
             }
 
-            _last = result.Database is null || result.HasFindings ? result : _last;
+            _last = result.Database is null || result.HasFindings || result.Database == _last?.Database ? result : _last;
         }
 
         Finished?.Invoke(result, isOfContent);
@@ -317,10 +319,9 @@ internal sealed class ReplicaVerifier(
     {
         var listedAt = position.Applied.Value;
         var isScrubbed = _schedule.FindScrubbed(runtime.Time.GetUtcNow());
-        var names = databases
-            .FindChangedAfter(_schedule.ComparedUpTo)
-            .Union(databases.Files.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)));
-        return new(VerificationScope.Changed, listedAt, [.. names.Order(databases.Files.KeyComparer)], isScrubbed, Repairs: true);
+        var thorough = databases.Files.Where(name => isScrubbed(name) || _schedule.Differing.Contains(name)).ToHashSet();
+        var names = databases.FindChangedAfter(_schedule.ComparedUpTo).Union(thorough);
+        return new(VerificationScope.Changed, listedAt, [.. names.Order(databases.Files.KeyComparer)], thorough.Contains, Repairs: true);
     }
 
     /// <summary>The caller holds the lock.</summary>
@@ -332,24 +333,24 @@ internal sealed class ReplicaVerifier(
 
     private async Task ExamineAsync(VerificationPlan plan)
     {
+        var (name, isEqual) = (plan.Databases[0], false);
         try
         {
-            var answer = await runner.Start(runner.Create(plan));
-            if (
-                plan.Source is not null
-                && answer is VerifyAnswer.Done { Result: var result }
-                && result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent)
-            )
+            if (await runner.Start(runner.Create(plan)) is VerifyAnswer.Done { Result: var result } && plan.Source is not null)
             {
-                // The slowest node may be the one that differs.
-                Suspect(plan.Databases[0]);
+                isEqual = !result.HasFindings && result.Confirms(self);
+                if (result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent))
+                {
+                    // The slowest node may be the one that differs.
+                    Suspect(name);
+                }
             }
         }
         finally
         {
             lock (_lock)
             {
-                _schedule.Examined(plan.Databases[0], runtime.Time.GetTickMs());
+                _schedule.Examined(name, runtime.Time.GetTickMs(), wasUrgent: plan.Source is not null, wasUnfounded: isEqual);
             }
         }
     }

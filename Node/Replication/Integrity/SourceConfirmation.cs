@@ -60,8 +60,7 @@ internal sealed class SourceConfirmation(
             VerifyAnswer.Done { Result: var result } when result.HealthOf(directory.Self) >= ComparisonVerdict.Differs =>
                 "this node's file is damaged or differs from the majority's, and needs a repair",
             VerifyAnswer.Done { Result: var result } when result.HealthOf(directory.Self) != ComparisonVerdict.Healthy =>
-                "no majority of the voters has confirmed this node's file. A file and a recent copy of it count as one voter, so start or "
-                    + "remove each voter that is down",
+                "no majority of the voters has confirmed this node's file. Start or remove the voters that are down",
 
             // The comparison has then confirmed another file than the one that the caller has read.
             _ when CopyIndexOf(name) != copyIndex || databases.IsReplacedAfter(name, index) || !databases.Names.Contains(name) =>

@@ -1,4 +1,5 @@
 using DistDb.Data.Core;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Comparison;
 using DistDb.Node.Raft;
 
@@ -7,9 +8,10 @@ namespace DistDb.Node.Replication.Integrity;
 /// <summary>
 /// Encodes reports and results for other nodes. Texts in brackets are optional.
 /// <code>
-/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], origin: 8 bytes, tables: bytes)
+/// reports     count, count x (hash: 16 bytes, [damage], has all rows: bool, [problem], mark: bytes, copy index,
+///             tables: bytes)
 /// result      index, duration in ms, repairs: bool, outcome: byte, count, count x verdict, count, count x difference,
-///             scope: byte, [database], first index, listed at, database count, checks indexes: bool, is decided by an operator: bool
+///             scope: byte, [database], first index, listed at, database count, checks indexes: bool, needs a verdict: bool
 /// verdict     node, health: byte, [damage], [problem]
 /// difference  database: text, table: text, count, count x node, detail: text
 /// </code>
@@ -27,7 +29,8 @@ internal static class VerificationCodec
             writer.WriteOptionalText(report.Damage);
             writer.WriteBool(report.HasAllRows);
             writer.WriteOptionalText(report.Problem);
-            writer.WriteFixed64(report.Origin);
+            writer.WriteBytes(report.Mark?.Encode() ?? []);
+            writer.WriteSigned(report.CopyIndex);
             writer.WriteBytes(report.Tables.Span);
         });
         return writer.ToArray();
@@ -37,13 +40,17 @@ internal static class VerificationCodec
     public static IReadOnlyList<DatabaseReport> DecodeReports(ReadOnlySpan<byte> bytes)
     {
         var reader = new WireReader(bytes);
-        return ReadList<DatabaseReport>(ref reader, (ref r) =>
-            new(ContentCodec.ReadHash(ref r), r.ReadOptionalText(), r.ReadBool(), r.ReadOptionalText())
+        return ReadList<DatabaseReport>(ref reader, (ref r) => new(
+                ContentCodec.ReadHash(ref r),
+                r.ReadOptionalText(),
+                r.ReadBool(),
+                r.ReadOptionalText()
+            )
             {
-                Origin = r.ReadFixed64(),
+                Mark = FileMark.Decode(r.ReadBytes()),
+                CopyIndex = r.ReadSigned(),
                 Tables = r.ReadBytes(),
-            }
-        );
+            });
     }
 
     public static byte[] Encode(VerificationResult result)
@@ -73,7 +80,7 @@ internal static class VerificationCodec
         writer.WriteSigned(result.ListedAt);
         writer.WriteSigned(result.DatabaseCount);
         writer.WriteBool(result.ChecksIndexes);
-        writer.WriteBool(result.IsOperatorsChoice);
+        writer.WriteBool(result.NeedsVerdict);
         return writer.ToArray();
     }
 
@@ -101,7 +108,7 @@ internal static class VerificationCodec
             ListedAt = reader.ReadSigned(),
             DatabaseCount = reader.ReadInt32(),
             ChecksIndexes = reader.ReadBool(),
-            IsOperatorsChoice = reader.ReadBool(),
+            NeedsVerdict = reader.ReadBool(),
         };
     }
 

@@ -20,7 +20,7 @@ internal enum VerificationScope
 /// <param name="ListedAt">The last applied entry before the databases were selected.</param>
 /// <param name="Databases">Their names, sorted.</param>
 /// <param name="ChecksIndexes">Whether a database's indexes are compared with its tables.</param>
-/// <param name="Repairs">Whether nodes that are not healthy replace their content.</param>
+/// <param name="Repairs">Whether findings lead to verdicts.</param>
 internal sealed record VerificationPlan(
     VerificationScope Scope,
     long ListedAt,
@@ -35,12 +35,12 @@ internal sealed record VerificationPlan(
     /// <summary>Bytes in a comparison of several databases. If one of them differs, it is read again.</summary>
     public const long BytesMax = 16 << 20;
 
-    /// <summary>The node whose content is right by an operator's decision; null if the majority decides.</summary>
-    public NodeId? Kept { get; init; }
+    /// <summary>The node whose content is right by an operator's decision, and the id of its log; null if the majority decides.</summary>
+    public (NodeId Node, ulong LogId)? Kept { get; init; }
 
     /// <summary>
-    /// The node whose file is about to be copied, or accepts no writes meanwhile; otherwise null. The comparison ends as soon as that file
-    /// has a verdict.
+    /// The node whose file is about to be copied, or accepts no writes meanwhile; otherwise null. The comparison ends as soon as a
+    /// majority has settled that file.
     /// </summary>
     public NodeId? Source { get; init; }
 

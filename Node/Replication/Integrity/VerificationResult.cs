@@ -34,8 +34,8 @@ internal sealed record VerificationResult(
     /// <summary>Whether all indexes of its databases were checked.</summary>
     public bool ChecksIndexes { get; init; }
 
-    /// <summary>Whether an operator has chosen the right content. All nodes that are not known to have it then replace theirs.</summary>
-    public bool IsOperatorsChoice { get; init; }
+    /// <summary>Whether its coordinator proposes a verdict for its <see cref="Database"/>.</summary>
+    public bool NeedsVerdict { get; init; }
 
     /// <summary>The entry of its first comparison.</summary>
     public LogIndex FirstIndex { get; init; }
@@ -58,6 +58,11 @@ internal sealed record VerificationResult(
 
     /// <summary>The result for a node, which need not be a member.</summary>
     public ComparisonVerdict HealthOf(NodeId node) => Nodes.FirstOrDefault(n => n.Node == node)?.Health ?? ComparisonVerdict.Silent;
+
+    /// <summary>Whether a node's content is the majority's, or at least equal to that of each other node which has answered.</summary>
+    public bool Confirms(NodeId node) =>
+        HealthOf(node) == ComparisonVerdict.Healthy
+        || (!HasFindings && HealthOf(node) != ComparisonVerdict.Silent && Nodes.Count(n => n.Health != ComparisonVerdict.Silent) > 1);
 
     /// <summary>
     /// Adds the result of a later comparison of the same nodes. The worst outcome counts, and the worst result of each node.

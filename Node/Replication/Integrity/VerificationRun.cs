@@ -15,17 +15,20 @@ internal sealed record VerificationProgress(int DatabasesDone, int DatabasesTota
 /// <summary>
 /// Coordinates one verification, as a series of comparisons. Each is a log entry that names a few databases, for which all nodes report one
 /// hash each. A database with findings is compared again alone. Only then do the nodes report its tables, and learn the result.
+/// A verdict in the log may then follow.
 /// </summary>
 /// <param name="plan">What to compare.</param>
 /// <param name="members">Returns the members. Those at its start are compared, but the current voters decide.</param>
-/// <param name="submit">Appends a comparison to the log.</param>
+/// <param name="submit">Appends a comparison or a verdict to the log.</param>
+/// <param name="alarmOf">Returns a database's alarm, or null.</param>
 /// <param name="client">Asks the members.</param>
 /// <param name="local">This node's part.</param>
 /// <param name="publish">Sends a result to all members.</param>
 internal sealed class VerificationRun(
     VerificationPlan plan,
     Func<Membership> members,
-    Func<CompareOperation, Task<WriteResult>> submit,
+    Func<Operation, Task<WriteResult>> submit,
+    Func<string, Alarm?> alarmOf,
     ComparisonClient client,
     LocalComparisons local,
     TimeProvider time,
@@ -128,10 +131,11 @@ internal sealed class VerificationRun(
         }
 
         List<string> suspects;
+        VerdictOperation? verdict;
         try
         {
             _position = _position with { Current = index };
-            suspects = await JudgeAsync(index, operation, cancellationToken);
+            (suspects, verdict) = await JudgeAsync(index, operation, cancellationToken);
         }
         finally
         {
@@ -139,9 +143,28 @@ internal sealed class VerificationRun(
             client.End(index, _nodes);
         }
 
+        if (plan.Kept is not null)
+        {
+            // Only the operator can repeat a choice, so its failure must be the answer.
+            var refusal = verdict is RepairOperation { Keeper: not null }
+                ? (await submit(verdict).WaitAsync(cancellationToken) as WriteResult.NotDone)?.Failure
+                : new(
+                    FailureCode.Conflict,
+                    "This node's copy is damaged or could not be compared, so it was not kept. Choose another node."
+                );
+            _result = refusal is null ? _result : null;
+            return refusal;
+        }
+
+        if (verdict is not null)
+        {
+            // If this fails, the leader compares the database again.
+            _ = await submit(verdict).WaitAsync(cancellationToken);
+        }
+
         if (suspects.Count > 0)
         {
-            // They may be back, and their votes may be needed.
+            // They may be back, and their reports may be needed.
             _leftOut.Clear();
         }
 
@@ -156,8 +179,12 @@ internal sealed class VerificationRun(
         return null;
     }
 
-    /// <summary>Adds the results of a comparison. Returns the databases that must be compared again, alone.</summary>
-    private async Task<List<string>> JudgeAsync(LogIndex index, CompareOperation operation, CancellationToken cancellationToken)
+    /// <summary>Adds the results of a comparison. Returns the databases that must be compared again, and the verdict.</summary>
+    private async Task<(List<string> Suspects, VerdictOperation? Verdict)> JudgeAsync(
+        LogIndex index,
+        CompareOperation operation,
+        CancellationToken cancellationToken
+    )
     {
         var started = time.GetTimestamp();
         NodeId[] asked = [.. _nodes.Where(node => !_leftOut.ContainsKey(node))];
@@ -175,21 +202,30 @@ internal sealed class VerificationRun(
         }
 
         // Also without databases, the result shows who took part.
-        Add(ResultOf(index, Tally(node => new(Hash: 0) { Origin = (ulong)node.Value })));
+        Add(ResultOf(index, Tally(_ => new(Hash: 0))));
         List<string> suspects = [];
+        VerdictOperation? verdict = null;
         foreach (var (position, name) in operation.Databases.Index())
         {
-            var tally = Tally(node => reports[node][position]);
+            var tally = Tally(node => reports[node][position], alarmOf(name));
             var result = ResultOf(index, tally) with { Database = name, ChecksIndexes = operation.ChecksIndexes };
             if (operation.Databases.Count == 1)
             {
+                verdict =
+                    tally.IsKept ? new RepairOperation(name, index.Value) { Keeper = plan.Kept!.Value.LogId }
+                    : plan.Repairs ? tally.Judge(name, index)
+                    : null;
                 result = result with { Differences = FindDifferences(name, tally, node => reports[node][position].Tables) };
-                publish(result with { Duration = time.GetElapsedTime(started) });
+                publish(result with { Duration = time.GetElapsedTime(started), NeedsVerdict = verdict is not null });
             }
-            else if (tally.HasFindings)
+            else if (tally.HasFindings || alarmOf(name) is not null)
             {
+                // A wrong checksum starts a repair at once, so the next comparison may no longer see the damaged file.
                 suspects.Add(name);
-                continue;
+                if (!result.Nodes.Any(node => node.Health == ComparisonVerdict.Damaged))
+                {
+                    continue;
+                }
             }
 
             if (!plan.IgnoresLost || tally.Reference is not null)
@@ -198,16 +234,17 @@ internal sealed class VerificationRun(
             }
         }
 
-        return suspects;
+        return (suspects, verdict);
 
-        ComparisonTally Tally(Func<NodeId, DatabaseReport> reportOf) =>
+        ComparisonTally Tally(Func<NodeId, DatabaseReport> reportOf, Alarm? alarm = null) =>
             new(
                 members(),
                 _nodes.ToDictionary(
                     node => node,
                     node => _leftOut.TryGetValue(node, out var why) ? DatabaseReport.Unchecked(why) : reportOf(node)
                 ),
-                plan.Kept
+                plan.Kept?.Node,
+                alarm
             );
     }
 
@@ -252,7 +289,6 @@ internal sealed class VerificationRun(
         new(index, time.GetUtcNow(), TimeSpan.Zero, plan.Repairs, tally.Outcome, tally.Verdicts, [])
         {
             FirstIndex = index,
-            IsOperatorsChoice = tally.Kept is not null,
             ListedAt = plan.ListedAt,
         };
 

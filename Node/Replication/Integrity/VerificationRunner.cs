@@ -10,7 +10,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Integrity;
 
 /// <summary>Runs the verifications that this node coordinates, and publishes their results to all members. Thread safe.</summary>
-/// <param name="submit">Appends a comparison to the log.</param>
+/// <param name="submit">Appends a comparison or a verdict to the log.</param>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
 /// <param name="isConnected">Returns whether a peer is connected.</param>
 /// <param name="local">This node's part of the comparisons.</param>
@@ -18,7 +18,8 @@ namespace DistDb.Node.Replication.Integrity;
 internal sealed class VerificationRunner(
     MemberDirectory directory,
     DatabaseSet databases,
-    Func<CompareOperation, Caller, Task<WriteResult>> submit,
+    AppliedState applied,
+    Func<Operation, Caller, Task<WriteResult>> submit,
     Action<NodeId, PeerMessage> send,
     Func<NodeId, bool> isConnected,
     LocalComparisons local,
@@ -33,17 +34,21 @@ internal sealed class VerificationRunner(
     /// <summary>Sends a message to a node, which may be this one.</summary>
     public void Send(NodeId to, PeerMessage message) => send(to, message);
 
-    /// <summary>Commits an empty comparison, which shows that there is a majority and the leader accepts the caller.</summary>
-    /// <returns>Null, or why that has failed.</returns>
-    public async Task<Failure?> ProbeAsync(Caller caller) =>
-        (await submit(new([], ChecksIndexes: false), caller) as WriteResult.NotDone)?.Failure;
-
     /// <summary>Ends the verifications that this node coordinates, now and later.</summary>
     public void Stop() => _stop.Cancel();
 
     /// <summary>Creates a run, which has not begun.</summary>
     public VerificationRun Create(VerificationPlan plan, Caller caller = default) =>
-        new(plan, () => directory.Membership, operation => submit(operation, caller), Client, local, runtime.Time, Publish);
+        new(
+            plan,
+            () => directory.Membership,
+            operation => submit(operation, caller),
+            name => applied.Rules.Alarms.GetValueOrDefault(name),
+            Client,
+            local,
+            runtime.Time,
+            Publish
+        );
 
     /// <summary>Begins a run on another thread.</summary>
     public Task<VerifyAnswer> Start(VerificationRun run) => runtime.Run(() => run.RunAsync(databases.ByteCount, _stop.Token));

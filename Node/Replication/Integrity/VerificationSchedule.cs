@@ -40,7 +40,12 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
 
     // When the databases with a known difference are examined next, and the pause after that.
     private readonly Dictionary<string, (long AtMs, long PauseMs)> _repetitions = [];
+
+    // When the current examinations began. One that writers wait for runs beside the other, which may be waiting for a node that hangs.
     private long? _examiningSinceMs;
+    private long? _urgentSinceMs;
+    private long? _demandedAtMs;
+    private bool _isPostponed;
     private long _examineAtMs = startMs;
 
     private bool _isAllConfirmed;
@@ -124,56 +129,79 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         return name;
     }
 
-    /// <summary>
-    /// The database with a known difference to examine now, or null. <see cref="Examined"/> must follow. The first examination has no
-    /// delay, because the writers of that database wait for it.
-    /// </summary>
-    /// <param name="contradicted">All databases that have a <see cref="FileHealth.DifferenceAt"/>.</param>
+    /// <summary>The database that needs a verdict and should be examined now, or null. <see cref="Examined"/> must follow.</summary>
+    /// <param name="undecided">All databases that need a verdict.</param>
     /// <param name="nowMs">The time.</param>
-    public string? TakeContradicted(IReadOnlyList<string> contradicted, long nowMs)
+    /// <param name="urgent">Those of them whose writers wait for the examination.</param>
+    public string? TakeUndecided(IReadOnlyList<string> undecided, long nowMs, IReadOnlyList<string>? urgent = null)
     {
-        foreach (var ended in _repetitions.Keys.Except(contradicted).ToList())
+        // A tenant can cause the next difference at once, so the pauses keep growing until one has passed without a difference.
+        foreach (
+            var (ended, _) in _repetitions
+                .ExceptBy(undecided, last => last.Key)
+                .Where(last => nowMs >= last.Value.AtMs + last.Value.PauseMs)
+                .ToList()
+        )
         {
             _repetitions.Remove(ended);
         }
 
-        foreach (var name in contradicted)
+        foreach (var name in undecided)
         {
             _repetitions.TryAdd(name, (nowMs, RepetitionMinMs));
         }
 
-        var first = contradicted.MinBy(name => _repetitions[name].AtMs);
-        if (first is null || _examiningSinceMs is not null || nowMs < _repetitions[first].AtMs)
+        urgent ??= [];
+        var first = undecided.Where(name => SinceMs(urgent.Contains(name)) is null).MinBy(name => _repetitions[name].AtMs);
+        if (first is null || nowMs < _repetitions[first].AtMs)
         {
             return null;
         }
 
-        _examiningSinceMs = nowMs;
+        SinceMs(urgent.Contains(first)) = nowMs;
         return first;
     }
 
     /// <summary>The examination of a database has ended, with or without a result.</summary>
-    public void Examined(string database, long nowMs)
+    /// <param name="wasUrgent">Whether writers have waited for it.</param>
+    /// <param name="wasUnfounded">Whether it was urgent, and the files were equal. Then no pause follows.</param>
+    public void Examined(string database, long nowMs, bool wasUrgent = false, bool wasUnfounded = false)
     {
-        var durationMs = nowMs - _examiningSinceMs!.Value;
-        (_examineAtMs, _examiningSinceMs) = (nowMs + (SuspicionPauseFactor * durationMs), null);
-        if (_repetitions.TryGetValue(database, out var last))
+        var durationMs = nowMs - SinceMs(wasUrgent)!.Value;
+        SinceMs(wasUrgent) = null;
+        _examineAtMs = nowMs + (SuspicionPauseFactor * durationMs);
+        if (_repetitions.Remove(database, out var last) && !wasUnfounded)
         {
             _repetitions[database] = (nowMs + last.PauseMs + durationMs, Math.Min(2 * last.PauseMs, RepetitionMaxMs));
         }
     }
 
-    /// <summary>A database was replaced with a copy, which is not confirmed. <see cref="Demand"/> must follow.</summary>
-    public void Replaced(string database)
+    /// <summary>
+    /// A bad database was replaced with a copy, which must be examined. The machine may be the cause, so the others are verified too. A
+    /// tenant can cause repairs at will, so that happens at most once in ten minutes.
+    /// </summary>
+    /// <param name="needsAll">Whether the others must be verified in any case.</param>
+    public void Replaced(string database, long nowMs, bool needsAll = false)
     {
         _bad.Add(database);
+        _suspects.Add(database);
         _confirmed.Remove(database);
+        if (needsAll || !(nowMs - _demandedAtMs < BackoffMaxMs))
+        {
+            _demandedAtMs = nowMs;
+            Demand(nowMs);
+        }
+        else if (!_isNeeded)
+        {
+            (_isNeeded, _isPostponed, _askAtMs) = (true, true, _demandedAtMs!.Value + BackoffMaxMs);
+        }
     }
 
-    /// <summary>Requests a verification at once, because the content was copied, or other nodes had another result.</summary>
+    /// <summary>Requests a verification at once, because the content was copied.</summary>
     public void Demand(long nowMs)
     {
         (_isNeeded, _neededAfter, _askAtMs, _backoffMs) = (true, null, nowMs, BackoffMinMs);
+        _isPostponed = false;
         _suspects.UnionWith(_bad);
     }
 
@@ -200,9 +228,15 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
             return;
         }
 
-        if (verdict.Health >= ComparisonVerdict.Differs)
+        // If an operator has asked for a report only, the file stays in place until the next regular verification.
+        if (verdict.Health >= ComparisonVerdict.Differs && result.Repairs)
         {
             _bad.Add(database);
+        }
+        else if (verdict.Health == ComparisonVerdict.Undecided && result.Outcome == VerificationOutcome.NoMajority)
+        {
+            // Nothing can confirm it until its alarm ends, and the other databases must not be verified again and again for that.
+            _bad.Remove(database);
         }
         else if (verdict.Health == ComparisonVerdict.Healthy && (result.ChecksIndexes || verdict.Damage is not null))
         {
@@ -234,12 +268,20 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         _suspects.UnionWith(_bad);
         isOfContent &= _bad.Count == 0;
         Plan(result, isOfContent, nowMs);
+        if (_isPostponed && result.HasFindings)
+        {
+            // Operators would see these findings until the next verification, although they may be repaired.
+            Demand(nowMs);
+        }
+
         return isOfContent;
     }
 
+    private ref long? SinceMs(bool isUrgent) => ref isUrgent ? ref _urgentSinceMs : ref _examiningSinceMs;
+
     private void Plan(VerificationResult result, bool isOfContent, long nowMs)
     {
-        if (result.Outcome == VerificationOutcome.Equal)
+        if (result.Outcome == VerificationOutcome.Equal && (result.ChecksIndexes || result.Scope == VerificationScope.Changed))
         {
             _differing.Clear();
         }
@@ -264,6 +306,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
         if (health == ComparisonVerdict.Healthy)
         {
             (_isAllConfirmed, _isNeeded, _neededAfter, _backoffMs) = (true, false, null, BackoffMinMs);
+            _isPostponed = false;
         }
         else if (result.FirstIndex > _neededAfter)
         {

@@ -3,7 +3,6 @@ using DistDb.Node.Database;
 using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Status;
 using DistDb.Node.Storage;
 
@@ -37,7 +36,6 @@ internal sealed partial class LogArchiving : IDisposable
         RaftStorage storage,
         DatabaseSet databases,
         ReplicaPosition position,
-        LocalReplayResults replayed,
         TimelineGuard guard,
         NodeRuntime runtime,
         ILogger logger
@@ -55,9 +53,7 @@ internal sealed partial class LogArchiving : IDisposable
             storage,
             () => position.AppliedOf(lane: null),
             () => _check.Timeline,
-            replayed.OverruledAt,
             index => databases.FingerprintAt(index.Value),
-            databases.Extensions.Fingerprint,
             time
         )
         {

@@ -53,7 +53,7 @@ internal sealed partial class SqliteUpgrade(
             || !raft.Leadership.IsLeader
             || !isReady
             // The trial needs each database. One that no node has must not block the change, because its restore waits for that.
-            || health.Contested.Count > 0
+            || health.Faulty.Values.Any(file => file.AwaitsReplacement)
             || databases.Missing.All.Keys.Any(mayBeAtPeer)
             || !_change.IsCompleted
             || time.GetTickMs() - _triedAtMs < TriedAgainMs

@@ -46,6 +46,9 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
             ? _reports[peer].Disk
             : null;
 
+    /// <summary>The marks that a peer has reported recently.</summary>
+    public IReadOnlyList<MarkReport> MarksOf(NodeId peer) => DiskOf(peer) is null ? [] : _reports[peer].Marks;
+
     /// <summary>A peer's response of <c>GET /status</c> as UTF-8 JSON; null if there is none yet.</summary>
     public ReadOnlyMemory<byte>? StatusOf(NodeId peer) =>
         _reports.TryGetValue(peer, out var report) ? report.Status : default(ReadOnlyMemory<byte>?);

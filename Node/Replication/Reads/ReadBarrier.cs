@@ -36,8 +36,11 @@ internal sealed class ReadBarrier(
     TimeProvider time
 )
 {
-    /// <summary>A small database arrives within this time. For a larger one, the client should use another node.</summary>
+    /// <summary>A small database arrives, or is compared, within this time. For a larger one, the client should use another node.</summary>
     private static readonly TimeSpan _copyWaitMax = TimeSpan.FromSeconds(1);
+
+    /// <summary>Returns whether this node's file of a database may be wrong, and waits for a comparison.</summary>
+    public Func<string, bool> IsDoubted { get; init; } = _ => false;
 
     /// <summary>Waits until a read has the given consistency. It always sees the writes that this node has acknowledged.</summary>
     /// <param name="database">The database that is read; null for all, whose health the caller must check one by one. Entries of other
@@ -51,7 +54,8 @@ internal sealed class ReadBarrier(
         CancellationToken cancellationToken
     )
     {
-        if (await AdmitAsync(database, deadline, cancellationToken) is { } refusal)
+        // A strong read checks for a mark after its wait, because the entries that it waits for may clear the mark.
+        if (await AdmitReadAsync(database, isStrong: false, deadline, cancellationToken) is { } refusal)
         {
             return refusal;
         }
@@ -77,11 +81,6 @@ internal sealed class ReadBarrier(
         var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
         var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
         deadline = isStrong || minIndex > acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;
-        var file = database ?? DatabaseName.Cluster;
-        if (isStrong && !health.IsTrusted(file) && await WaitUntilTrustedAsync(file, deadline, cancellationToken) is { } untrusted)
-        {
-            return untrusted;
-        }
 
         // Most reads find a lease and all entries applied. They need no timer, which took about 3 % of a simple read.
         var leased = isStrong && consistency.MayUseLease ? findLeasedIndex() : null;
@@ -93,7 +92,10 @@ internal sealed class ReadBarrier(
                 : null;
 
         // A snapshot may have skipped those entries.
-        failure ??= await AdmitAsync(database, deadline, cancellationToken);
+        failure ??= await AdmitReadAsync(database, isStrong, deadline, cancellationToken);
+
+        // Only now, because the entries that the read has waited for may have raised or ended an alarm.
+        failure ??= isStrong && database is not null ? FindDifference(database) : null;
         return failure is not null && isTooOld
             ? failure with
             {
@@ -128,11 +130,11 @@ internal sealed class ReadBarrier(
             );
     }
 
-    /// <summary>Why this node does not serve a database, or null. Waits a moment if that is only outdated.</summary>
+    /// <summary>Why this node does not serve a database, or null. Waits a moment if a copy or a verdict is about to arrive.</summary>
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     public ValueTask<Failure?> AdmitAsync(string? database, Deadline deadline, CancellationToken cancellationToken) =>
-        health.IsOutdated(database)
-            ? new(WaitForCopyAsync(database, deadline.Earlier(time.DeadlineAfter(_copyWaitMax)), cancellationToken))
+        IsWorthWaiting(database)
+            ? new(WaitForFileAsync(database, deadline.Earlier(time.DeadlineAfter(_copyWaitMax)), cancellationToken))
             : new(availability.Refusal(database ?? DatabaseName.Cluster));
 
     /// <summary>Waits until this node has applied all committed entries, even if it serves no clients.</summary>
@@ -142,10 +144,29 @@ internal sealed class ReadBarrier(
     public Task<Failure?> CatchUpAsync(string? lane, Deadline deadline, CancellationToken cancellationToken) =>
         ReachAsync(lane, LogIndex.Zero, readIndex, deadline, cancellationToken);
 
-    private async Task<Failure?> WaitForCopyAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
+    /// <summary>A marked file still serves local reads, so that an operator can see what each node has.</summary>
+    private ValueTask<Failure?> AdmitReadAsync(string? database, bool isStrong, Deadline deadline, CancellationToken cancellationToken) =>
+        !isStrong && database is not null && health.CanRead(database)
+            ? new(availability.Refusal(DatabaseName.Cluster))
+            : AdmitAsync(database, deadline, cancellationToken);
+
+    private Failure? FindDifference(string database) =>
+        availability.HasAlarm(database) ? Alarm.RefusalOf(database)
+        : IsDoubted(database)
+            ? new(
+                FailureCode.Repairing,
+                $"This node's copy of the database \"{database}\" differs from another node's, and waits for a comparison. "
+                    + "Nothing was done; use another node, or try again in a moment."
+            )
+        : null;
+
+    private bool IsWorthWaiting(string? database) =>
+        health.IsOutdated(database) || (database is not null && health.Of(database).Mark is not null && !availability.HasAlarm(database));
+
+    private async Task<Failure?> WaitForFileAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
     {
         using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
-        await health.WaitForAsync(() => !health.IsOutdated(database), timeout.Token).SuppressThrowing();
+        await health.WaitForAsync(() => !IsWorthWaiting(database), timeout.Token).SuppressThrowing();
         cancellationToken.ThrowIfCancellationRequested();
         return availability.Refusal(database ?? DatabaseName.Cluster);
     }
@@ -186,30 +207,6 @@ internal sealed class ReadBarrier(
                     FailureCode.NoQuorum,
                     $"A strong read needs a majority of nodes: {availability.DescribeQuorum()} Use consistency "
                         + "\"local\" to read what this node has."
-                );
-        }
-    }
-
-    private async Task<Failure?> WaitUntilTrustedAsync(string? database, Deadline deadline, CancellationToken cancellationToken)
-    {
-        using var timeout = deadline.CancelAfter(cancellationToken, availability.Stopped);
-        try
-        {
-            await health.WaitForAsync(() => health.IsTrusted(database) || !health.CanServe(database), timeout.Token);
-            return health.CanServe(database) ? null : availability.Unavailable(database);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return availability.Stopped.IsCancellationRequested ? NodeAvailability.Stopping
-                : !health.CanServe(database) ? availability.Unavailable(database)
-                : new(
-                    FailureCode.NoQuorum,
-                    health.FindFailing(database, file => !file.IsDisputed && file.DifferenceAt is null) is not null
-                        ? "Nodes disagree about the content of this database, and no majority confirmed this node's "
-                            + "result in time; see \"repair\" in GET /status of the other nodes. Use consistency "
-                            + "\"local\" to read this node's data."
-                        : "A verification found that this node's data differs from the majority's; see \"verification\" in GET /status. "
-                            + "Use another node, and run distdb verify --repair."
                 );
         }
     }

@@ -21,7 +21,8 @@ internal sealed class ReadGuard(
 )
 {
     /// <summary>Whether rows of a database may be given to a client now.</summary>
-    public bool CanServe(string database) => health.CanServe(database);
+    /// <param name="isLocal">Whether they are for a local read, which a marked file serves too.</param>
+    public bool CanServe(string database, bool isLocal = false) => isLocal ? health.CanRead(database) : health.CanServe(database);
 
     /// <inheritdoc cref="IAvailability.Unavailable"/>
     public Failure Unavailable(string database) => availability.Unavailable(database);
@@ -64,7 +65,7 @@ internal sealed class ReadGuard(
             {
                 // The database was dropped or replaced during the request. Try once more with the new content.
             }
-            catch (StorageFailedException e) when (!health.CanServe(database) || e.IsDamage)
+            catch (StorageFailedException e) when (!health.CanRead(database) || e.IsDamage)
             {
                 return (OnUnreadable(database, e) is { } failure ? refuse(failure) : null, null);
             }
@@ -84,13 +85,13 @@ internal sealed class ReadGuard(
         try
         {
             var batch = read();
-            return !health.CanServe(lease.Name) ? null : batch;
+            return !health.CanRead(lease.Name) ? null : batch;
         }
         catch (StorageFailedException) when (lease.IsOver)
         {
             return new([], IsLast: true, ReadPool.Dropped);
         }
-        catch (StorageFailedException e) when (!health.CanServe(lease.Name) || e.IsDamage)
+        catch (StorageFailedException e) when (!health.CanRead(lease.Name) || e.IsDamage)
         {
             return OnUnreadable(lease.Name, e) is { } failure ? new([], IsLast: true, failure) : null;
         }
@@ -106,7 +107,7 @@ internal sealed class ReadGuard(
             return ofCopy;
         }
 
-        if (health.CanServe(database))
+        if (health.CanRead(database))
         {
             if (damage.KeepsDamaged(e))
             {

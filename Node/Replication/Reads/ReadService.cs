@@ -104,7 +104,7 @@ internal sealed class ReadService(
             cancellationToken
         );
         var refusal = authority.Check(limits.Caller, database, limits.AsOf ?? id?.Creation);
-        if (refusal is not null || outcome is null || !guard.CanServe(database))
+        if (refusal is not null || outcome is null || !guard.CanServe(database, isLocal: !consistency.IsStrong))
         {
             // The token or the database has ended in the meantime, or the content was found to be bad.
             (outcome as ReadOutcome.RowsBegun)?.Rest.Dispose();

@@ -15,9 +15,6 @@ internal sealed record ReceivedSnapshot(string Folder, LogIndex Index, Term Term
     /// <summary>Its sender.</summary>
     public NodeId From { get; init; }
 
-    /// <inheritdoc cref="SnapshotOffer.Origin"/>
-    public ulong Origin { get; init; }
-
     /// <inheritdoc cref="SnapshotOffer.IsConfirmed"/>
     public bool IsConfirmed { get; init; }
 

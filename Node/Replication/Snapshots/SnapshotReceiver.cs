@@ -427,8 +427,7 @@ internal sealed class SnapshotReceiver(
             return new(folder, offer.Index, offer.Term, offer.Database)
             {
                 From = from,
-                Origin = offer.Origin,
-                IsConfirmed = offer.IsConfirmed || offer.Origin == 0,
+                IsConfirmed = offer.IsConfirmed,
                 Positions = offer.Positions,
             };
         }

@@ -206,14 +206,14 @@ internal sealed class SnapshotSender(
             lock (_lock)
             {
                 // Only now, because the file may have been found bad while its lane reached the snapshot's entry.
-                if (_isDisposed || source.DescribeCopy(name) is not var (origin, isConfirmed))
+                if (_isDisposed || !source.Has(name))
                 {
                     return null;
                 }
 
                 _current.ForEach(s => s.IsOver |= s.To == to && s.Offer.Database == name && !s.HasBegun);
                 _current.Add(
-                    new(to, offer with { Origin = origin, IsConfirmed = isConfirmed }, content, readPages, entries, runtime)
+                    new(to, offer with { IsConfirmed = source.IsConfirmed(name) }, content, readPages, entries, runtime)
                     {
                         UsedAtMs = runtime.Time.GetTickMs(),
                     }

@@ -10,7 +10,8 @@ namespace DistDb.Node.Replication.Snapshots;
 
 /// <summary>The files that this node can give to peers, and their positions in the log. Thread safe.</summary>
 /// <param name="pin">Takes a read snapshot of a file that includes an entry; returns null if that is not possible now.</param>
-/// <param name="describeCopy">See <see cref="DescribeCopy"/>.</param>
+/// <param name="mayCopy">See <see cref="NodeAvailability.MayBeCopied"/>.</param>
+/// <param name="isConfirmed">See <see cref="IsConfirmed"/>.</param>
 /// <param name="onDamage">Called with a file that cannot be read, and the reason.</param>
 /// <param name="findBase">See <see cref="MemberHoldings.FindBaseFor"/>.</param>
 /// <param name="currentTerm">Returns this node's term.</param>
@@ -18,17 +19,18 @@ internal sealed class SnapshotSource(
     DatabaseSet databases,
     RaftStorage log,
     Func<string, LogIndex, Task<PinnedDatabases?>> pin,
-    Func<string, (ulong Origin, bool IsConfirmed)?> describeCopy,
+    Func<string, bool> mayCopy,
+    Func<string, bool> isConfirmed,
     Action<string, string> onDamage,
     Func<NodeId, LogIndex, LogIndex?> findBase,
     Func<Term> currentTerm
 )
 {
     /// <summary>Whether this node has a file, and may give it to a peer.</summary>
-    public bool Has(string name) => describeCopy(name) is not null && databases.Files.Contains(name);
+    public bool Has(string name) => mayCopy(name) && databases.HasFile(name);
 
-    /// <summary>What a <see cref="SnapshotOffer"/> says about a file; null if the file must not be copied.</summary>
-    public (ulong Origin, bool IsConfirmed)? DescribeCopy(string name) => describeCopy(name);
+    /// <inheritdoc cref="SnapshotOffer.IsConfirmed"/>
+    public bool IsConfirmed(string name) => isConfirmed(name);
 
     /// <summary>Takes a read snapshot of a file that includes an entry; returns null if that is not possible now.</summary>
     public Task<PinnedDatabases?> PinAsync(string name, LogIndex minIndex) => pin(name, minIndex);

@@ -30,8 +30,7 @@ internal sealed class NodeMonitor(
             Verification = replica.Verifier.Last,
             VerificationProgress = replica.Verifier.Progress,
             Repair = replica.RepairReporter.View,
-            LastDivergence = replica.Divergences.Last,
-            HasUnconfirmedCopies = replica.Copies.HasUnconfirmed,
+            Alarms = replica.Applied.Rules.Alarms,
             ArchivedIndex = replica.Archiver?.StoredIndex,
             Archive = replica.Archiver?.View,
             BlockedWrites = replica.Writes.FindBlocked(),
@@ -59,10 +58,8 @@ internal sealed class NodeMonitor(
             replica.Disks.Report(replica.Position.Applied)
         )
         {
-            Suspects =
-            [
-                .. replica.Health.Files.Where(file => !file.Value.MayBeCopied).Select(file => file.Key).Take(NodeReport.SuspectsMax),
-            ],
+            Suspects = [.. replica.Health.Files.Where(file => !file.Value.IsSound).Select(file => file.Key).Take(NodeReport.SuspectsMax)],
+            Marks = replica.Verdicts.OwnMarks,
             Holdings = replica.Holdings.Own,
             IsCopying = replica.Receiver.Progress is not null,
         };

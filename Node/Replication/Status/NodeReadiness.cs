@@ -46,10 +46,10 @@ internal sealed class NodeReadiness(
 
     /// <summary>
     /// Whether clients should use another node because of this one's files. One bad database is no reason while another one works: a load
-    /// balancer would take the node away from all tenants, and one tenant's non-deterministic writes can affect most nodes at once.
+    /// balancer would take the node away from all tenants. A mark is no reason at all, because a tenant can cause it on most nodes.
     /// </summary>
     private bool IsSuspect =>
-        IsCatchingUp || !health.IsTrusted(DatabaseName.Cluster) || (health.Trouble > 0 && !databases.Names.Any(IsUsable));
+        IsCatchingUp || !health.CanServe(DatabaseName.Cluster) || (health.Trouble > 0 && !databases.Names.Any(IsUsable));
 
     /// <summary>Whether another node leads and does not execute writes.</summary>
     private bool IsLeaderSuspect => raft.Leadership.Leader is { } leader && reports.IsSuspect(leader);
@@ -79,9 +79,7 @@ internal sealed class NodeReadiness(
             ReadinessAspect.Membership when availability.AwaitsVote =>
                 "This node has no vote yet, so it cannot replace another node. It gets one when it has caught up.",
             ReadinessAspect.Progress => progress.FindProblem() ?? FindLateTrip(),
-            ReadinessAspect.Content when IsSuspect => repair.View is { } task
-                ? $"{task.Reason} {task.Step}"
-                : "This node's data differs from the majority's. Run distdb verify --repair.",
+            ReadinessAspect.Content when IsSuspect => repair.View is { } task ? $"{task.Reason} {task.Step}" : null,
             ReadinessAspect.Content when AwaitsRestore =>
                 $"This node waits for the cluster's data (--restore-from); see the log of node {applied.Rules.Master}.",
             _ => null,
@@ -93,5 +91,5 @@ internal sealed class NodeReadiness(
             : $"This node does not get the leader's latest entries within {RoundTrips.DurationMaxMs / 1000} s; its link or disk is too "
                 + "slow, or it has just connected.";
 
-    private bool IsUsable(string database) => database != DatabaseName.HistoryQuery.Value && health.IsTrusted(database);
+    private bool IsUsable(string database) => database != DatabaseName.HistoryQuery.Value && health.CanRead(database);
 }

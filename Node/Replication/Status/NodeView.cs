@@ -52,11 +52,8 @@ internal sealed record NodeView
     /// <summary>The replacement of the node's files, or the pending decisions about them; null if there are none.</summary>
     public required RepairStatus? Repair { get; init; }
 
-    /// <inheritdoc cref="DivergenceHandler.Last"/>
-    public Divergence? LastDivergence { get; init; }
-
-    /// <inheritdoc cref="CopyRecords.HasUnconfirmed"/>
-    public required bool HasUnconfirmedCopies { get; init; }
+    /// <summary>The alarms, by the names of their databases.</summary>
+    public required IReadOnlyDictionary<string, Commands.Alarm> Alarms { get; init; }
 
     /// <summary>The last entry in a completed archive file; null if the node does not archive.</summary>
     public required LogIndex? ArchivedIndex { get; init; }

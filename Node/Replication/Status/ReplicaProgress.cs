@@ -45,11 +45,7 @@ internal sealed class ReplicaProgress(
             return $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.";
         }
 
-        if (
-            receiver.Progress is { } s
-            && !databases.Missing.Contains(s.Database)
-            && health.Of(s.Database) is { IsSuperseded: false, HasDonor: false }
-        )
+        if (receiver.Progress is { } s && !databases.Missing.Contains(s.Database) && !health.Of(s.Database).AwaitsReplacement)
         {
             return $"This node is receiving a snapshot of \"{s.Database}\": {s.Arrived >> 20} of {s.Total >> 20} MiB.";
         }

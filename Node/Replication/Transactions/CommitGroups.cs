@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using DistDb.Node.Commands;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
@@ -16,7 +15,6 @@ namespace DistDb.Node.Replication.Transactions;
 internal sealed class CommitGroups(
     TransactionLimits limits,
     RequestTimeouts timeouts,
-    AppliedState applied,
     LeaderConnection leaderCalls,
     WriteQueue queue,
     NodeInstruments instruments,
@@ -124,6 +122,5 @@ internal sealed class CommitGroups(
     private bool MayWaitForGroup(TransactionStart start) =>
         limits.Idle >= 4 * PassingTime && limits.DurationOf(start.DurationMs) >= 4 * PassingTime;
 
-    private bool IsOn(string database) =>
-        PassingTime > TimeSpan.Zero && applied.Rules.Protocol >= ProtocolVersion.CommitGroups && !_paused.Contains(database);
+    private bool IsOn(string database) => PassingTime > TimeSpan.Zero && !_paused.Contains(database);
 }

@@ -24,7 +24,7 @@ internal sealed class DelegatedLocks(
     RaftLoop raft,
     ReplicaPosition position,
     HealthMonitor health,
-    RepairCoordinator repair,
+    VerdictProposer verdicts,
     CommitGroups groups,
     TransactionLimits limits,
     NodeRuntime runtime
@@ -64,7 +64,7 @@ internal sealed class DelegatedLocks(
         (!start.Rules.IsConcurrent || (start.Rules.LocksAtFirstWrite && statement is not null && !new StatementShape(statement.Sql).IsRead))
         && (statement is null || IsAboutRows(statement.Sql))
         && databases.RefusalToWrite(start.Database) is null
-        && health.IsTrusted(start.Database)
+        && health.CanServe(start.Database)
         && !_paused.Contains(start.Database)
         && (leader != self || groups.IsContended(start.Database));
 
@@ -133,7 +133,7 @@ internal sealed class DelegatedLocks(
         }
         catch (TimeoutException)
         {
-            // The lane may wait for a snapshot, a vote or the disk.
+            // The lane may wait for a snapshot or the disk.
             _paused.Add(database, _latePause);
             return null;
         }
@@ -168,7 +168,7 @@ internal sealed class DelegatedLocks(
     public void OnDifference(string database)
     {
         _paused.Add(database, _pause);
-        repair.Contradict(database, position.Dispatched);
+        verdicts.Doubt(database);
     }
 
     /// <summary>Executes the waiting requests of a database, and undoes those of a lock that has ended. Needs its lane.</summary>
@@ -222,7 +222,7 @@ internal sealed class DelegatedLocks(
         call.Lock is { Interruption.IsCancellationRequested: false, Passed: not { Group.IsClosed: true }, Start.Database: var database }
         && databases.PositionOf(database) == call.Lock.Position.Value
         && raft.Leadership.Term == call.Request.Term
-        && health.IsTrusted(database);
+        && health.CanServe(database);
 
     private void Abandon(DelegatedLock delegated)
     {

@@ -65,9 +65,6 @@ internal sealed class LeaderTransactions(
     /// </summary>
     public required Action<string> OnDifference { get; init; }
 
-    /// <summary>Returns the cluster's <see cref="ProtocolVersion"/>.</summary>
-    public required Func<int> Protocol { get; init; }
-
     /// <summary>The state of a node.</summary>
     public required Func<NodeId, OriginState> OriginOf { get; init; }
 
@@ -159,7 +156,14 @@ internal sealed class LeaderTransactions(
             {
                 // A transaction with the write lock would delay the copy of a database that is being moved, and could never commit.
                 var (caller, database) = (transaction.Start.Caller, transaction.Start.Database);
-                if ((authority.Check(caller) ?? authority.CheckMove(database, passesFreeze: caller.Client is null)) is { } refusal)
+                if (
+                    (
+                        authority.Check(caller)
+                        ?? authority.CheckMove(database, passesFreeze: caller.Client is null)
+                        ?? authority.CheckAlarm(database)
+                    ) is
+                    { } refusal
+                )
                 {
                     Abort(transaction, refusal);
                 }
@@ -741,16 +745,15 @@ internal sealed class LeaderTransactions(
     {
         var reply = new TransactionReply(_term!.Value, transaction.Id, transaction.Number, isOver, result, failure)
         {
-            Point =
-                isOver || Protocol() < ProtocolVersion.ResumedTransactions
-                    ? null
-                    : new(
-                        transaction.Applied,
-                        transaction.Content!.Context,
-                        transaction.NeedsWriteLock,
-                        transaction.Content.Master,
-                        (int)Math.Min(transaction.Spent.TotalMilliseconds - transaction.Start.ReadsMs, int.MaxValue)
-                    ),
+            Point = isOver
+                ? null
+                : new(
+                    transaction.Applied,
+                    transaction.Content!.Context,
+                    transaction.NeedsWriteLock,
+                    transaction.Content.Master,
+                    (int)Math.Min(transaction.Spent.TotalMilliseconds - transaction.Start.ReadsMs, int.MaxValue)
+                ),
         };
         (transaction.IdleAt, transaction.Pause) = (
             runtime.Time.DeadlineAfter(limits.Idle),

@@ -208,7 +208,7 @@ internal sealed class DatabaseBackups(
                 Problem =
                     isLost ? Lineage.LackOfMain
                     : health.Of(database).HasDamagedPage ? RepairCoordinator.DescribeDamagedPage(database)
-                    : content.Unreached.Contains(database) || !(isStrong ? health.IsTrusted(database) : health.CanServe(database))
+                    : content.Unreached.Contains(database) || !health.CanServe(database) || (isStrong && rules.Alarms.ContainsKey(database))
                         ? DescribeProblem(database)
                     : null,
             };
@@ -216,7 +216,7 @@ internal sealed class DatabaseBackups(
     }
 
     private string DescribeProblem(string database) =>
-        health.Of(database).IsBeingReplaced
+        !health.Of(database).CanRead
             ? $"This node has no good copy of the database \"{database}\"."
             : $"The nodes disagree about the content of the database \"{database}\".";
 

@@ -206,8 +206,9 @@ internal sealed class DatabaseLoader(
             }
 
             // A master that is only catching up must not discard the keys, or repeated writes would be executed again.
-            var isLost = IsUnusable(load.Name) && !mayBeAtPeer(load.Name);
-            if (load.Replaces && !isLost && availability.IsStoppedByBug(load.Name))
+            // Under an alarm, they may differ between the files.
+            var isLost = (IsUnusable(load.Name) && !mayBeAtPeer(load.Name)) || availability.HasAlarm(load.Name);
+            if (load.Replaces && !isLost && availability.IsStopped(load.Name))
             {
                 // If the leader has stopped the database too, the load would wait for its lane until the time limit.
                 var detail =
@@ -280,7 +281,7 @@ internal sealed class DatabaseLoader(
 
     /// <summary>Whether this node has no file of a database from which a restore could take the idempotency keys.</summary>
     private bool IsUnusable(string name) =>
-        databases.Missing.Contains(name) || availability.IsStoppedByBug(name) || availability.HasDamagedPage(name);
+        databases.Missing.Contains(name) || availability.IsStopped(name) || availability.HasDamagedPage(name);
 
     /// <summary>
     /// Moves a file into a staging database, from its end, so that it shrinks while the copies grow. Returns null when it is complete.

@@ -19,6 +19,9 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     /// <summary>The moves to and from other clusters, by the names of their databases.</summary>
     public ImmutableDictionary<string, DatabaseMove> Moves { get; init; } = [];
 
+    /// <summary>The alarms, by the names of their databases.</summary>
+    public ImmutableDictionary<string, Alarm> Alarms { get; init; } = [];
+
     /// <summary>The timeline, and the origins of databases.</summary>
     public Lineage Lineage { get; init; } = Lineage.None;
 
@@ -34,13 +37,14 @@ internal sealed record WriteRules(ClusterPhase Phase, NodeId Master, SchemaPolic
     public bool MayChangeSchema(int node, string? client) => SchemaPolicy.Allows(client, isAtMaster: node == Master.Value);
 
     /// <summary>The rules after a committed batch of the cluster's lane.</summary>
-    public WriteRules After(WriteBatch batch) =>
+    public WriteRules After(WriteBatch batch, long index) =>
         batch
             .Writes.Select(write => write.Command.Operation)
             .Aggregate(this, (rules, operation) =>
                 rules.AfterMove(operation).After(operation, batch) with
                 {
                     Lineage = rules.Lineage.After(operation),
+                    Alarms = Alarm.After(rules.Alarms, operation, index),
                 }
             );
 
@@ -144,7 +148,7 @@ internal sealed class AppliedState(DatabaseSet databases)
         {
             if (index.Value > databases.PositionOf(DatabaseName.Cluster) && _ahead.TryAdd(index.Value, batch))
             {
-                _rules = _rules.After(batch);
+                _rules = _rules.After(batch, index.Value);
             }
         }
     }
@@ -163,6 +167,7 @@ internal sealed class AppliedState(DatabaseSet databases)
         var stored = new WriteRules(phase, new(cluster.MasterNode), cluster.SchemaPolicy, cluster.Tokens.Committed)
         {
             Moves = cluster.Moves.Committed,
+            Alarms = cluster.Alarms.Committed,
             Lineage = cluster.Lineage.Committed with { Timeline = cluster.Timeline },
 
             // The file of a new cluster has no version until it gets its id.
@@ -176,7 +181,7 @@ internal sealed class AppliedState(DatabaseSet databases)
             }
 
             _storedClusterId = cluster.Id;
-            _rules = _ahead.Values.Aggregate(stored, (rules, batch) => rules.After(batch));
+            _rules = _ahead.Aggregate(stored, (rules, entry) => rules.After(entry.Value, entry.Key));
         }
 
         if (clusterId is not { } id || id == ClusterId)

@@ -46,7 +46,13 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
 
     /// <summary>Like <see cref="Check(Caller, string?, long?)"/>, for a caller that writes or may write.</summary>
     public Failure? CheckWriter(Caller caller, string database, long? asOf) =>
-        CheckToken(caller, database) ?? CheckMove(database, passesFreeze: caller.Client is null) ?? CheckCreation(database, asOf);
+        CheckToken(caller, database)
+        ?? CheckMove(database, passesFreeze: caller.Client is null)
+        ?? CheckCreation(database, asOf)
+        ?? CheckAlarm(database);
+
+    /// <summary>Why a database refuses writes and strong reads (ADR 9), or null.</summary>
+    public Failure? CheckAlarm(string database) => applied.Rules.Alarms.ContainsKey(database) ? Alarm.RefusalOf(database) : null;
 
     /// <summary>Why the move of a database forbids its use in this cluster, or null.</summary>
     /// <param name="database">The database; null for none.</param>

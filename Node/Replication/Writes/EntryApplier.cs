@@ -43,6 +43,7 @@ internal sealed partial class EntryApplier(
         if (
             !databases.Names.Contains(run.Scope.Lane)
             || databases.Missing.Contains(run.Scope.Lane)
+            || databases.Marks.Of(run.Scope.Lane) is not null
             || databases.PositionOf(run.Scope.Lane) != batch.Previous
         )
         {
@@ -67,32 +68,10 @@ internal sealed partial class EntryApplier(
     /// room on the disk.
     /// </summary>
     /// <exception cref="ReplayMismatchException">An entry has a different effect here than recorded; see
-    /// <see cref="DivergentEntries.OnMismatch"/>.</exception>
+    /// <see cref="DifferingEntries.OnMismatch"/>.</exception>
     public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
     {
-        try
-        {
-            Replay(worker, entries, resetsConnection: false);
-        }
-        catch (ReplayMismatchException e) when (e.Entry == entries[0].Index.Value)
-        {
-            // This node must vote for a result that it can repeat. Otherwise it could win the vote, and then commit another one.
-            LogRepeating(e.Message);
-            try
-            {
-                Replay(worker, [entries[0]], resetsConnection: true);
-            }
-            catch (ReplayMismatchException again)
-            {
-                again.MayBeNonDeterministic |= again.Effect != e.Effect;
-                throw;
-            }
-        }
-    }
-
-    private void Replay(Worker worker, IReadOnlyList<LaneEntry> entries, bool resetsConnection)
-    {
-        var run = new Run(entries[0].Scope, worker.Interruption) { ResetsConnection = resetsConnection };
+        var run = new Run(entries[0].Scope, worker.Interruption);
         var started = runtime.Time.GetTimestamp();
 
         // The entry that begins the last series of consecutive ones. If it overtakes those of other lanes, the whole commit does.
@@ -136,7 +115,7 @@ internal sealed partial class EntryApplier(
             if (count > 1)
             {
                 // The first entries may fit alone, and others may wait for them.
-                Replay(worker, [.. entries.Take(count / 2)], resetsConnection);
+                Replay(worker, [.. entries.Take(count / 2)]);
             }
             else if (scope.IsOverLimit)
             {
@@ -246,6 +225,11 @@ internal sealed partial class EntryApplier(
     /// <summary>Commits a SQLite transaction, and updates the node's state if its entry was an operation.</summary>
     public void Commit(EntryTransaction transaction)
     {
+        if (transaction.Operation?.Operation is RepairOperation verdict)
+        {
+            repair.Apply(verdict, transaction.Context);
+        }
+
         databases.Commit(transaction);
         if (transaction.Name == DatabaseName.Cluster)
         {
@@ -254,6 +238,9 @@ internal sealed partial class EntryApplier(
 
         switch (transaction.Operation?.Operation)
         {
+            case AlarmOperation alarm:
+                LogAlarm(alarm.Name, alarm.Reason);
+                break;
             case DropDatabaseOperation drop:
                 instruments.ForgetDatabase(drop.Name);
                 repair.Forget(drop.Name);
@@ -316,7 +303,11 @@ internal sealed partial class EntryApplier(
                 databases.Bootstrap(transaction, bootstrap);
                 break;
             default:
-                transaction.RequirePrevious(batch!.Previous);
+                if (transaction.FindGap(batch!.Previous) is { } gap)
+                {
+                    throw new ReplayMismatchException(gap, context.Index);
+                }
+
                 ReplayWrites(run, transaction, batch.Writes);
                 break;
         }
@@ -326,11 +317,6 @@ internal sealed partial class EntryApplier(
 
     private void ReplayWrites(Run run, EntryTransaction transaction, IReadOnlyList<LoggedWrite> writes)
     {
-        if (run.ResetsConnection)
-        {
-            transaction.Writer.ResetConnection();
-        }
-
         run.IsPlain = true;
         for (var i = 0; i < writes.Count; i++)
         {
@@ -345,8 +331,12 @@ internal sealed partial class EntryApplier(
         }
     }
 
-    [LoggerMessage(EventId = 447, Level = LogLevel.Warning, Message = "{Reason} This node resets its connection, and executes it again.")]
-    private partial void LogRepeating(string reason);
+    [LoggerMessage(
+        EventId = 486,
+        Level = LogLevel.Error,
+        Message = "Alarm: the replicas of \"{Database}\" differ, so it refuses writes and strong reads; run distdb doctor. {Reason}"
+    )]
+    private partial void LogAlarm(string database, string reason);
 
     /// <summary>The entries that a step has executed so far.</summary>
     private sealed class Run(EntryScope scope, CancellationToken interruption)
@@ -354,9 +344,6 @@ internal sealed partial class EntryApplier(
         public EntryScope Scope { get; } = scope;
 
         public CancellationToken Interruption { get; } = interruption;
-
-        /// <summary>Whether its only entry begins with <see cref="DatabaseWriter.ResetConnection"/>.</summary>
-        public bool ResetsConnection { get; init; }
 
         /// <summary>Null while the file had all of them.</summary>
         public EntryTransaction? Transaction { get; set; }

@@ -15,6 +15,12 @@ internal interface ILaneHost
     /// <summary>The names of all databases.</summary>
     IReadOnlySet<string> Databases { get; }
 
+    /// <summary>Whether a database is under an <see cref="Alarm"/>.</summary>
+    bool HasAlarm(string database);
+
+    /// <summary>Whether a database's writes must wait for a comparison.</summary>
+    bool IsDoubted(string database);
+
     /// <summary>The lanes that an entry needs; null if it changes no file.</summary>
     EntryScope? ScopeOf(Entry entry);
 

@@ -39,14 +39,8 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>On a follower, an entry that clients may wait for, and that is not committed yet.</summary>
     public Entry? Received { get; set; }
 
-    /// <summary>Whether its next entry has another effect here than recorded.</summary>
-    public bool HasDiverged { get; set; }
-
     /// <summary>Why its file must be set aside before any other step, or null.</summary>
     public RepairRequest? Repair { get; set; }
-
-    /// <summary>Why it may apply its divergent entry with that effect; null while it must wait.</summary>
-    public Ruling? Ruling { get; set; }
 
     /// <summary>When its next entry has last found no room ahead of the earlier entries of other lanes, as a timestamp; or null.</summary>
     public long? PostponedAt { get; set; }

@@ -6,12 +6,23 @@ using DistDb.Node.Replication.Integrity;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>Reads entries and the cluster's state for the <see cref="WriteScheduler"/>, which knows no files and no formats.</summary>
+/// <param name="isDoubted">See <see cref="VerdictProposer.IsDoubted"/>.</param>
 /// <param name="startWorker">See <see cref="WriteWorkers.StartWorker"/>.</param>
-internal sealed class LaneHost(DatabaseSet databases, AppliedState applied, LocalComparisons comparisons, Action startWorker) : ILaneHost
+internal sealed class LaneHost(
+    DatabaseSet databases,
+    AppliedState applied,
+    LocalComparisons comparisons,
+    Func<string, bool> isDoubted,
+    Action startWorker
+) : ILaneHost
 {
     public bool IsUnformed => !applied.IsFormed;
 
     public IReadOnlySet<string> Databases => databases.Names;
+
+    public bool HasAlarm(string database) => applied.Rules.Alarms.ContainsKey(database);
+
+    public bool IsDoubted(string database) => isDoubted(database);
 
     public EntryScope? ScopeOf(Entry entry) => entry.ReadScope();
 

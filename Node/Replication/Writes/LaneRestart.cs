@@ -1,6 +1,5 @@
 using DistDb.Node.Database;
 using DistDb.Node.Raft;
-using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Storage;
 
 namespace DistDb.Node.Replication.Writes;
@@ -12,8 +11,7 @@ internal sealed class LaneRestart(
     WriteScheduler scheduler,
     PendingWrites pending,
     ReplicaPosition position,
-    AppliedState applied,
-    LocalReplayResults replayed
+    AppliedState applied
 )
 {
     /// <summary>Whether files that are at an entry would skip entries that the lanes have not applied.</summary>
@@ -29,8 +27,6 @@ internal sealed class LaneRestart(
             // The skipped entries may contain writes of this node's clients.
             pending.Skipped();
         }
-
-        replayed.Begin(log.BaseIndex, databases.Cluster.ReadOverruled(), databases.Cluster.ReadUpheld());
 
         // The log takes precedence: after a recovery, the file gets its new cluster id from it.
         applied.Refresh(log.ClusterId ?? databases.Cluster.Id);

@@ -174,7 +174,7 @@ internal sealed class LaneSet
             Invariant.Check(lane.Open is null, "files are not replaced while an entry is open");
             lane.Backlog.Clear();
             lane.PostponedAt = null;
-            (lane.HasDiverged, lane.Ruling, lane.OwesTerm, lane.AloneUpTo) = (false, null, false, LogIndex.Zero);
+            (lane.OwesTerm, lane.AloneUpTo) = (false, LogIndex.Zero);
             Touch(lane);
         }
 

@@ -246,15 +246,15 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         Complete(id, null, new WriteResult.Done(index, results));
 
     /// <summary>Completes a write of this node whose entry was skipped, because its database is missing.</summary>
-    public void Skipped(WriteId id, LogIndex index) =>
+    public void Skipped(WriteId id, LogIndex index, string cause = "its copy of the database is being replaced") =>
         Complete(
             id,
             null,
             new WriteResult.NotDone(
                 new(
                     FailureCode.OutcomeUnknown,
-                    $"The write is in entry {index}, but this node cannot tell its result, because its copy of the database is being "
-                        + "replaced. Read the data on another node. Send the write again only if it has an \"id\"."
+                    $"The write is in entry {index}, but this node cannot tell its result, because {cause}. "
+                        + "Read the data on another node. Send the write again only if it has an \"id\"."
                 )
             )
         );

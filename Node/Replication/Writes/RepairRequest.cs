@@ -7,6 +7,6 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="Database">The file. With the cluster's, which lists the databases, all of them are replaced.</param>
 internal sealed record RepairRequest(string Reason, string Database = DatabaseName.Cluster)
 {
-    /// <summary>Whether a drop or restore of the database is committed, so that no copy is needed.</summary>
+    /// <summary>Whether an operation on the database is committed, which must be applied even if no copy can arrive.</summary>
     public bool IsObsolete { get; init; }
 }

@@ -50,7 +50,7 @@ internal sealed class SnapshotInstaller(
         if (isNeeded)
         {
             databases.KeepCurrent(snapshot.Positions);
-            copies.Add(snapshot.Database, snapshot.Index, snapshot.Origin, isComplete: true);
+            copies.Add(snapshot.Database, snapshot.Index, isComplete: true);
             SnapshotInstallation.Begin(folder, snapshot);
             if (!hasFiles)
             {

@@ -74,7 +74,6 @@ internal sealed class WriteScheduler
     private ReceivedSnapshot? _snapshot;
     private bool _isSnapshotVoid;
     private RepairRequest? _repair;
-    private WriteStep.Uphold? _upheld;
 
     // Found by the last Choose: the lanes that waiting operations need, and when the first delay ends.
     private readonly List<EntryScope> _claims = [];
@@ -119,14 +118,14 @@ internal sealed class WriteScheduler
         };
     }
 
-    /// <summary>The number of committed entries that are not applied, without those that wait for a long write or for a vote.</summary>
+    /// <summary>The number of committed entries that are not applied, without those that wait for a long write or for a copy.</summary>
     public long Lag
     {
         get
         {
             lock (_lock)
             {
-                var active = _lanes.All.Where(lane => !IsSlow(lane) && (lane == _lanes.Cluster || !IsStopped(lane)));
+                var active = _lanes.All.Where(lane => !IsSlow(lane) && !IsStopped(lane));
                 return _committed - _lanes.Dispatched + active.Sum(lane => lane.Backlog.Count);
             }
         }
@@ -271,15 +270,13 @@ internal sealed class WriteScheduler
         _isSnapshotVoid = _snapshot is { IsOfCluster: false } snapshot && snapshot.Index > _committed;
     }
 
-    /// <summary>Whether an operation waits for a lane, which waits for the voters' decision or for the copy that follows it.</summary>
+    /// <summary>Whether an operation waits for a stopped lane.</summary>
     public bool BlocksOperation(string name)
     {
         lock (_lock)
         {
-            // A copy cannot be installed before an entry that needs all lanes. A vote can still end.
-            return _lanes.Find(name) is { Backlog.Count: > 0 } lane
-                && IsStopped(lane)
-                && (HasOperation(lane) || (_lanes.HasBarrier && _health.Of(name).IsSuperseded));
+            // A copy cannot be installed before an entry that needs all lanes.
+            return _lanes.Find(name) is { Backlog.Count: > 0 } lane && IsStopped(lane) && (HasOperation(lane) || _lanes.HasBarrier);
         }
     }
 
@@ -299,24 +296,6 @@ internal sealed class WriteScheduler
             _lanes.Touch(lane);
             Interrupt(step => step is not WriteStep.InstallOne && step.Scope?.Lane == lane.Name);
         }
-    }
-
-    /// <summary>Applies a divergent entry with the effect that it has on this node. Ignored if no lane is waiting at it.</summary>
-    public void Overrule(LogIndex index, Ruling ruling = Ruling.Majority)
-    {
-        using var held = Enter();
-        foreach (var lane in _lanes.All.Where(lane => lane.HasDiverged && lane.Backlog.Peek().Index == index))
-        {
-            lane.Ruling = ruling;
-            _lanes.Touch(lane);
-        }
-    }
-
-    /// <summary>Has <see cref="WriteStep.Uphold"/> performed. A later call may displace this one, so the caller repeats it.</summary>
-    public void Uphold(LogIndex index, Ruling? ruling = null)
-    {
-        using var held = Enter();
-        _upheld = _lanes.Cluster.Worker?.Step is WriteStep.Uphold ? null : new(index, ruling);
     }
 
     /// <summary>Has databases release their unused space soon, even if they were not changed.</summary>
@@ -412,12 +391,11 @@ internal sealed class WriteScheduler
     /// <param name="blocker">The id of the transaction or write that has its database, or null.</param>
     public Failure TimedOut(WriteCommand write, string? blocker)
     {
-        if (!_health.IsTrusted(write.Lane))
+        if (!TakesWrites(write.Lane))
         {
             return new(
                 FailureCode.Timeout,
-                "The leader does not accept writes to this database, because its copy is being replaced, or another node observed a "
-                    + "different result and no majority has confirmed its data. "
+                "The leader does not accept writes to this database, because its copy is being replaced, or waits for a comparison. "
                     + "The write was not executed; send it again in a moment."
             );
         }
@@ -486,7 +464,7 @@ internal sealed class WriteScheduler
             var lane = Held(worker, entry.Scope.Lane);
             Invariant.Check(entry == lane.Open, "only the open entry is applied");
             entry.Apply();
-            (lane.Open, lane.HasDiverged, lane.Ruling) = (null, false, null);
+            lane.Open = null;
             if (entry.Batch is { } batch)
             {
                 lane.Pacer.Committed(batch.Succeeded.Count, lane.WaitingCount, _time.GetElapsedTime(batch.BegunAt));
@@ -504,16 +482,18 @@ internal sealed class WriteScheduler
         entry.Answer(_pending);
     }
 
-    /// <summary>An entry of a step has another effect than recorded, or cannot be applied. The worker has rolled back.</summary>
-    /// <returns>Whether the lane now waits for <see cref="Overrule"/> or <see cref="Repair"/>. Otherwise, it first applies the entries
-    /// before that one, because the voters must compare it on top of them.</returns>
-    public bool Mismatched(Worker worker, LogIndex index)
+    /// <summary>
+    /// An entry of a step has another result than recorded, or cannot be applied. The worker has rolled back. The lane applies the entries
+    /// up to that one again, each alone.
+    /// </summary>
+    /// <returns>Whether it is the lane's next entry.</returns>
+    public bool Repeat(Worker worker, LogIndex index)
     {
         using var held = Enter();
-        var lane = Held(worker, worker.Step is WriteStep.Overrule(_, var entry) ? entry.Scope.Lane : worker.Step!.Scope!.Lane);
+        var lane = Held(worker, worker.Step!.Scope!.Lane);
         Discard(lane);
-        (lane.AloneUpTo, lane.Ruling) = (index, null);
-        return lane.HasDiverged = lane.Backlog.Peek().Index == index;
+        lane.AloneUpTo = index;
+        return lane.Backlog.Peek().Index == index;
     }
 
     /// <summary>
@@ -545,7 +525,7 @@ internal sealed class WriteScheduler
         {
             var lane = Held(worker, worker.Step!.Scope!.Lane);
             entry = Discard(lane);
-            (lane.HasDiverged, lane.Ruling, lane.PostponedAt) = (false, null, null);
+            lane.PostponedAt = null;
         }
 
         if (entry is not null)
@@ -633,8 +613,8 @@ internal sealed class WriteScheduler
             {
                 // The copy waits until its lane has passed the copy's entry. A file that is ahead of the log would show clients rows of
                 // entries that this node has not reached, and backups and comparisons could not pin all files at one entry.
-                // A superseded file's lane is stopped, and passes its entries right afterwards.
-                var isReplacement = _health.Of(name).IsSuperseded && !(_lanes.Find(name) is { } lane && HasOperation(lane));
+                // A stopped lane passes its entries right afterwards.
+                var isReplacement = _health.Of(name).IsStopped && !(_lanes.Find(name) is { } lane && HasOperation(lane));
                 if (IsFree(name) && (isReplacement ? _lanes.Dispatched : _position.AppliedOf(name)) >= snapshot.Index)
                 {
                     return new WriteStep.InstallOne(snapshot);
@@ -653,11 +633,6 @@ internal sealed class WriteScheduler
 
         _dueIn = MayDispatch ? DispatchDelay() : null;
         _discarded.RemoveAll(entry => entry.IsRefused || (entry.Index != LogIndex.Zero && entry.Index <= _lanes.Dispatched));
-        if (_upheld is { } upheld && _lanes.Cluster.IsFree && !IsClosing)
-        {
-            return upheld;
-        }
-
         var operation = ChooseOperation();
         return StepOf(_lanes.Cluster, mayExecute: false, out _) ?? operation ?? ChooseMaintenance() ?? ChooseLane();
     }
@@ -690,7 +665,7 @@ internal sealed class WriteScheduler
             return IsDrained(EntryScope.All) ? new WriteStep.Form(_leadership.Term) : null;
         }
 
-        foreach (var write in _health.IsTrusted(DatabaseName.Cluster) ? _queue.PeekOperations() : [])
+        foreach (var write in _health.CanServe(DatabaseName.Cluster) ? _queue.PeekOperations() : [])
         {
             var scope = EntryScope.Of(write, _host.Databases);
             if (IsDrained(WithoutStopped(scope, write.Operation)))
@@ -774,7 +749,7 @@ internal sealed class WriteScheduler
         )
         {
             var lane = node.Value;
-            var acceptsWrites = mayExecute && _health.IsTrusted(lane.Name) && (_claims.Count == 0 || !IsClaimed(lane));
+            var acceptsWrites = mayExecute && TakesWrites(lane.Name) && (_claims.Count == 0 || !IsClaimed(lane));
             if (StepOf(lane, acceptsWrites, out var isWaiting) is { } step)
             {
                 return step;
@@ -830,7 +805,7 @@ internal sealed class WriteScheduler
                 return null;
             }
 
-            isWaiting = lane.Ruling is not null || _health.Of(lane.Name).IsSuperseded;
+            isWaiting = IsStopped(lane);
             return StepOfBacklog(lane, next);
         }
 
@@ -867,7 +842,7 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>The step that applies a lane's next committed entry; null if it has to wait.</summary>
-    private WriteStep? StepOfBacklog(Lane lane, LaneEntry next)
+    private WriteStep.Replay? StepOfBacklog(Lane lane, LaneEntry next)
     {
         // An operation is in the backlog of every lane that it needs, and only its own lane runs it, once it is first in all of them.
         // Otherwise a drop could overtake an earlier write to its database on one node, and not on another.
@@ -876,21 +851,7 @@ internal sealed class WriteScheduler
             return null;
         }
 
-        if (_health.Of(lane.Name).IsSuperseded)
-        {
-            // The file must not overtake the copy that is on its way.
-            return null;
-        }
-
-        if (!lane.HasDiverged)
-        {
-            return new WriteStep.Replay(lane.NextEntries());
-        }
-
-        // The entry had another effect here than on the leader. Either file may be the wrong one, so the lane waits for the voters. If it
-        // went on, it could serve wrong rows; if it discarded its file at once, a faulty leader could destroy every good copy.
-        var scope = lane == _lanes.Cluster ? next.Scope : EntryScope.Cluster with { Others = [lane.Name] };
-        return lane.Ruling is { } ruling && _lanes.Cluster.IsFree ? new WriteStep.Overrule(scope, next) { Ruling = ruling } : null;
+        return IsStopped(lane) ? null : new WriteStep.Replay(lane.NextEntries()) { IsRepeated = next.Index == lane.AloneUpTo };
     }
 
     /// <summary>The step that ends a lane's open entry; null while the log has not decided.</summary>
@@ -949,9 +910,6 @@ internal sealed class WriteScheduler
             case WriteStep.Prepare or WriteStep.Replay:
                 lane!.PostponedAt = null;
                 lane.Received = step is WriteStep.Replay && lane.Received?.Index > _lanes.Dispatched ? lane.Received : null;
-                break;
-            case WriteStep.Uphold:
-                _upheld = null;
                 break;
             case WriteStep.Configure:
                 _membership = null;
@@ -1110,7 +1068,11 @@ internal sealed class WriteScheduler
 
     private static bool HasOperation(Lane lane) => lane.Backlog.Any(entry => entry.Scope.Lane != lane.Name);
 
-    private bool IsStopped(Lane lane) => lane.HasDiverged || _health.Of(lane.Name).IsSuperseded;
+    private bool IsStopped(Lane lane) => _health.Of(lane.Name).IsStopped;
+
+    /// <summary>Under an alarm, even a marked file takes its writes, to refuse them. Otherwise they would time out.</summary>
+    private bool TakesWrites(string lane) =>
+        _host.HasAlarm(lane) ? _health.CanRead(lane) : _health.CanServe(lane) && !_host.IsDoubted(lane);
 
     private bool IsFree(string lane) => _lanes.Find(lane)?.IsFree != false;
 
@@ -1154,7 +1116,7 @@ internal sealed class WriteScheduler
     private void OnHealthChanged()
     {
         using var held = Enter();
-        var stopped = _health.Contested.Where(file => file.Value.IsStopped && file.Key != DatabaseName.Cluster);
+        var stopped = _health.Faulty.Where(file => file.Value.IsStopped);
         _position.SetStopped([.. stopped.Select(file => file.Key)]);
     }
 

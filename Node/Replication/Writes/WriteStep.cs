@@ -28,7 +28,11 @@ internal abstract record WriteStep(EntryScope? Scope)
     public sealed record Configure(Term Term, ProposedMembership Proposal) : WriteStep(EntryScope.Cluster);
 
     /// <summary>Open a lane's next committed entry, and as many of the following ones as can share its commit.</summary>
-    public sealed record Replay(IReadOnlyList<LaneEntry> Entries) : WriteStep(Entries[0].Scope);
+    public sealed record Replay(IReadOnlyList<LaneEntry> Entries) : WriteStep(Entries[0].Scope)
+    {
+        /// <summary>Whether its only entry has had an unexpected result before (<see cref="WriteScheduler.Repeat"/>).</summary>
+        public bool IsRepeated { get; init; }
+    }
 
     /// <summary>Open an entry that is not committed yet, if it is the next one of its lane.</summary>
     public sealed record Prepare(EntryScope Scope, Entry Entry) : WriteStep(Scope);
@@ -39,23 +43,13 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>Roll back the transaction of an entry that is no longer open.</summary>
     public sealed record RollBack(OpenEntry Entry) : WriteStep(new EntryScope(Entry.Scope.Lane));
 
-    /// <summary>Apply a divergent entry with the effect that it has on this node, and record a decision in the cluster's file.</summary>
-    public sealed record Overrule(EntryScope Scope, LaneEntry Entry) : WriteStep(Scope)
-    {
-        public Ruling Ruling { get; init; }
-    }
-
-    /// <summary>Record in the cluster's file that the effect with which this node has applied an entry has won.</summary>
-    /// <param name="Ruling">Null if that is the recorded effect, which has won a tie.</param>
-    public sealed record Uphold(LogIndex Index, Ruling? Ruling = null) : WriteStep(EntryScope.Cluster);
-
     /// <summary>Call <see cref="WriteScheduler.DiscardAll"/>, and move all files away, because the cluster's is bad.</summary>
     public sealed record Repair(RepairRequest Request) : WriteStep(EntryScope.All);
 
     /// <summary>Call <see cref="WriteScheduler.Discard(Worker)"/>, and move the bad file of a database away.</summary>
     public sealed record SetAside(RepairRequest Request) : WriteStep(new EntryScope(Request.Database));
 
-    /// <summary>Install the copy of a missing or superseded database, and apply the entries that its lane has skipped since.</summary>
+    /// <summary>Install the copy of a missing, stopped or damaged database, and apply the entries that its lane has skipped.</summary>
     public sealed record InstallOne(ReceivedSnapshot Snapshot) : WriteStep(new EntryScope(Snapshot.Database!));
 
     /// <summary>Install a snapshot if it fits, and call <see cref="WriteScheduler.Restart"/>.</summary>

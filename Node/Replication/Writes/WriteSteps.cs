@@ -19,7 +19,7 @@ internal sealed class WriteSteps(
     DelegatedLocks delegatedLocks,
     BatchExecutor batches,
     EntryApplier entries,
-    DivergentEntries divergent,
+    DifferingEntries differing,
     RepairCoordinator repair,
     DamagePolicy damage,
     HealthMonitor health,
@@ -39,7 +39,7 @@ internal sealed class WriteSteps(
         catch (ReplayMismatchException e) when (step is WriteStep.Replay or WriteStep.Commit)
         {
             (step as WriteStep.Commit)?.Entry.Transaction!.Rollback();
-            divergent.OnMismatch(worker, e);
+            differing.OnMismatch(worker, e);
         }
         catch (DatabaseTamperedException e) when (step is not (WriteStep.Repair or WriteStep.SetAside))
         {
@@ -57,11 +57,11 @@ internal sealed class WriteSteps(
     /// </summary>
     private static bool IsContainable(WriteStep step, Exception error) =>
         InternalErrors.IsBug(error)
-        && LaneOf(step) != DatabaseName.Cluster
+        && step.Scope?.Lane != DatabaseName.Cluster
         && step switch
         {
             WriteStep.Replay or WriteStep.Commit({ Stage: not EntryStage.Applied }) => error is not ReplayMismatchException,
-            WriteStep.Transact or WriteStep.Prepare or WriteStep.RollBack or WriteStep.Overrule => true,
+            WriteStep.Transact or WriteStep.Prepare or WriteStep.RollBack => true,
             WriteStep.Compact or WriteStep.Record => true,
             _ => false,
         };
@@ -73,15 +73,13 @@ internal sealed class WriteSteps(
     private bool KeepsFile(WriteStep step, Exception error) =>
         error is StorageFailedException { IsOfChecksum: true, Path: var path }
         && databases.NameOf(path) is { } name and not DatabaseName.Cluster
-        && name == LaneOf(step)
+        && name == step.Scope?.Lane
         && step switch
         {
             WriteStep.Execute or WriteStep.Transact or WriteStep.Compact => true,
             WriteStep.Replay or WriteStep.Commit({ Stage: not EntryStage.Applied }) or WriteStep.Record => damage.IsAlone,
             _ => false,
         };
-
-    private static string? LaneOf(WriteStep step) => step is WriteStep.Overrule(_, var entry) ? entry.Scope.Lane : step.Scope?.Lane;
 
     private void PerformOrContain(Worker worker, WriteStep step)
     {
@@ -92,9 +90,9 @@ internal sealed class WriteSteps(
         catch (Exception e) when (IsContainable(step, e) || KeepsFile(step, e))
         {
             // An open entry is lost with the connection. If it is committed, the lane gets it again from the log.
-            var name = LaneOf(step)!;
+            var name = step.Scope!.Lane;
             errors.Contain(name, e);
-            if (step is not (WriteStep.Compact or WriteStep.Overrule or WriteStep.Execute))
+            if (step is not (WriteStep.Compact or WriteStep.Execute))
             {
                 transactions.EntryDiscarded(scheduler.Discard(worker));
             }
@@ -102,13 +100,10 @@ internal sealed class WriteSteps(
             switch (step)
             {
                 case WriteStep.Replay(var next):
-                    divergent.OnBug(worker, name, next[^1].Index, e);
+                    differing.OnBug(worker, name, next[^1].Index, e);
                     break;
                 case WriteStep.Commit(var entry):
-                    divergent.OnBug(worker, name, entry.Index, e);
-                    break;
-                case WriteStep.Overrule(_, var entry):
-                    divergent.OnBug(worker, name, entry.Index, e);
+                    differing.OnBug(worker, name, entry.Index, e);
                     break;
                 case WriteStep.Transact:
                     // Other transactions may have waited behind the one that has failed.
@@ -141,6 +136,9 @@ internal sealed class WriteSteps(
             case WriteStep.Configure(var term, var proposal):
                 batches.Configure(worker, term, proposal);
                 break;
+            case WriteStep.Replay replay when differing.MayDiffer(replay):
+                differing.Apply(worker, replay.Entries[0]);
+                break;
             case WriteStep.Replay(var next):
                 entries.Replay(worker, next);
                 break;
@@ -159,12 +157,6 @@ internal sealed class WriteSteps(
                 entry.Transaction?.Rollback();
                 transactions.EntryDecided(entry.Scope.Lane);
                 break;
-            case WriteStep.Overrule(_, var entry) { Ruling: var ruling }:
-                divergent.Overrule(worker, entry, ruling);
-                break;
-            case WriteStep.Uphold(var index, var ruling):
-                divergent.Uphold(index, ruling);
-                break;
             case WriteStep.Repair(var request):
                 repair.SetAllAside(request.Reason);
                 break;
@@ -172,23 +164,13 @@ internal sealed class WriteSteps(
                 SetAside(worker, request);
                 break;
             case WriteStep.InstallOne(var snapshot):
-                if (health.Of(snapshot.Database) is { HasDamagedPage: true, IsStopped: false })
+                if (health.Of(snapshot.Database) is var old and ({ HasDamagedPage: true } or { IsStopped: true }))
                 {
-                    // The donor has checked every page that it has sent.
-                    SetAside(worker, new(RepairCoordinator.DescribeDamagedPage(snapshot.Database), snapshot.Database));
+                    // The donor has checked every page that it has sent, and has applied the entry at which this lane has stopped.
+                    SetAside(worker, new(old.Reason ?? RepairCoordinator.DescribeDamagedPage(snapshot.Database), snapshot.Database));
                 }
 
-                if (repair.TryReplace(snapshot))
-                {
-                    // The lane may have been waiting at a divergent entry, which the copy includes.
-                    transactions.EntryDiscarded(scheduler.Discard(worker));
-                    transactions.DatabaseGone(snapshot.Database);
-                }
-                else
-                {
-                    repair.Install(snapshot, () => entries.TryCatchUp(worker, snapshot.Index));
-                }
-
+                repair.Install(snapshot, () => entries.TryCatchUp(worker, snapshot.Index));
                 break;
             case WriteStep.Install(var snapshot):
                 snapshots.Install(snapshot);

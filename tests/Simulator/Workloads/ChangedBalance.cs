@@ -23,7 +23,6 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
 
     // Nothing can notice if a client writes back what it has read from the leader's file, as long as no other file was involved.
     private bool _mayHaveSpread;
-    private bool _mayHavePaid;
 
     /// <summary>The database.</summary>
     public string Name { get; } = $"account{cluster.NextNumber()}";
@@ -50,7 +49,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
             found[0].Integer == 17 || _mayHaveSpread,
             $"All nodes have stored the balance {found[0]} from the file of node {changed.Id}."
         );
-        Require(found[1].Integer == 0 || _mayHavePaid, "A payout was stored without its debit.");
+        Require(found[1].Integer == 0, "A payout was stored without its debit, and without an alarm.");
     }
 
     private async Task CopyAsync()
@@ -112,11 +111,7 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         }
     }
 
-    /// <summary>Followers leave out a changed transaction only when the cluster has been upgraded.</summary>
-    private Task PayOutAsync() =>
-        changed.Node!.Topology.Protocol < ProtocolVersion.ChangedTransactionsAreLeftOut ? WriteBackAsync() : DebitAndPayAsync();
-
-    private async Task DebitAndPayAsync() =>
+    private async Task PayOutAsync() =>
         await RunAsync(
             await Cluster.DrawProcessAsync(),
             NewOptions(),
@@ -132,15 +127,12 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
     {
         const string Debit = "UPDATE account SET balance = balance - 50 WHERE balance >= 50";
         var options = NewOptions() with { Mode = TransactionMode.Immediate };
-        var results = await Task.WhenAll(
+        await Task.WhenAll(
             // The leader forms groups only while its transactions wait for each other.
             RunAsync(changed.Process!, options, Read, _ => Read),
             RunAsync(changed.Process!, options, Read, _ => Debit),
             RunAsync(changed.Process!, options, Read, read => read.Rows!.Rows[0][0].Integer == 31 ? "INSERT INTO payout VALUES (50)" : Read)
         );
-
-        // In a later entry, the payout is a new value that a client has read on the leader.
-        _mayHavePaid = results[2] is not WriteResult.Done paid || paid.Index != (results[1] as WriteResult.Done)?.Index;
     }
 
     private TransactionOptions NewOptions() => new() { Database = Name, Client = ClientAddress.Application };

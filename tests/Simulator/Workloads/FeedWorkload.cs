@@ -53,7 +53,10 @@ internal sealed class FeedWorkload(RandomCluster cluster, string database, strin
         if (result is ChangesResult.Gone { Oldest: var oldest })
         {
             var hasRoom = Cluster.Settings is { Replication.Writes.ChangesBytesMax: > 1 << 20, DiskBytes: null };
-            Require(!hasRoom, $"The changes before entry {oldest} are gone, although the feed has room for all.");
+            Require(
+                !hasRoom || Cluster.Kept.Contains(database),
+                $"The changes before entry {oldest} are gone, although the feed has room for all."
+            );
             _position = new(oldest);
             _feed.Add([]);
         }

@@ -10,7 +10,9 @@ internal sealed class HostileTenant(RandomCluster cluster) : Workload(cluster)
 {
     private static readonly string[] _values =
     [
-        "machine()",
+        "coin()",
+        "coin()",
+        "coin()",
         "machine()",
         "calls()",
         "10 * calls() + machine()",
@@ -24,6 +26,9 @@ internal sealed class HostileTenant(RandomCluster cluster) : Workload(cluster)
 
     /// <summary>Its database.</summary>
     public string Name { get; } = $"hostile{cluster.NextNumber()}";
+
+    /// <summary>The number of its writes that may be in the log.</summary>
+    public int ExecutedCount => _inserts.Count(insert => insert.Outcome != Outcome.NotDone);
 
     public override IReadOnlyList<string> Schema => ["CREATE TABLE t(number, value)"];
 

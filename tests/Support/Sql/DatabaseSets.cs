@@ -93,7 +93,11 @@ internal static class DatabaseSets
     /// <summary>Replays the writes of the open entry, without a commit.</summary>
     public static void Replay(this EntryTransaction entry, WriteBatch batch)
     {
-        entry.RequirePrevious(batch.Previous);
+        if (entry.FindGap(batch.Previous) is { } gap)
+        {
+            throw new ReplayMismatchException(gap, entry.Context.Index);
+        }
+
         foreach (var (ordinal, write) in batch.Writes.Index())
         {
             entry.Replay(write, ordinal, collectRows: false);

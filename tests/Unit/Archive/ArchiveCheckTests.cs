@@ -143,17 +143,7 @@ public sealed class ArchiveCheckTests : IDisposable
 
     private void Archive(ListLog log, Timeline timeline, int node = 0)
     {
-        using var archiver = new LogArchiver(
-            Options,
-            new(node),
-            log,
-            () => log.LastIndex,
-            () => timeline,
-            _ => null,
-            _ => "",
-            "",
-            new FakeTimeProvider()
-        );
+        using var archiver = new LogArchiver(Options, new(node), log, () => log.LastIndex, () => timeline, _ => "", new FakeTimeProvider());
         archiver.Sweep(isLast: true);
     }
 

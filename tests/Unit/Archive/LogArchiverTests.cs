@@ -254,9 +254,7 @@ public sealed class LogArchiverTests : IDisposable
             _log,
             () => _log.LastIndex,
             () => _known,
-            i => i.Value % 4 == 0 ? (ulong)i.Value : null,
             i => i.Value < _upgradedAt ? "3.40.1" : "3.53.4",
-            extensions: "",
             _time
         )
         {
@@ -286,7 +284,6 @@ public sealed class LogArchiverTests : IDisposable
         var wanted = _log.Read(new(first), _log.LastIndex, int.MaxValue);
         var found = ArchivedLog.Open([Folder], [.. _timeline.Log], new(Folder)).Read(new(first)).ToList();
         found.Select(f => Describe(f.Entry)).Should().Equal(wanted.Select(Describe));
-        found.Should().OnlyContain(f => f.Overruled == (f.Entry.Index.Value % 4 == 0 ? (ulong)f.Entry.Index.Value : null));
     }
 
     private static string Describe(Entry entry) => $"{entry.Index} {entry.Term} {entry.Kind} {Convert.ToHexString(entry.Data.Span)}";

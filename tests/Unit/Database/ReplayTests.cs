@@ -47,9 +47,9 @@ public sealed class ReplayTests : IDisposable
         this.Invoking(test => test.Replay(sql, new(rows, id), false))
             .Should()
             .Throw<ReplayMismatchException>()
-            .WithMessage($"*{_database.Path}*entry 2, write 0*{how}*remains at entry 1*")
+            .WithMessage($"Write 0 of entry 2*{how}*")
             .Which.Should()
-            .BeEquivalentTo(new { Entry = 2, Ordinal = 0 });
+            .BeEquivalentTo(new { Entry = 2 });
         _database.Writer.Rollback();
         _database.Value("SELECT count(*) FROM t").Integer.Should().Be(0);
         _database.Writer.AppliedIndex.Should().Be(1);
@@ -75,54 +75,33 @@ public sealed class ReplayTests : IDisposable
     }
 
     [Fact]
-    public void Divergence_digest_depends_on_the_local_result_and_is_never_zero()
-    {
-        ulong[] digests =
-        [
-            Digest("INSERT INTO t(a) VALUES (5)", new(0, 0)),
-            Digest("INSERT INTO t(a) VALUES (5), (6)", new(0, 0)),
-            Digest("INSERT INTO t VALUES (7, 5)", new(0, 0)),
-            Digest("INSERT INTO t VALUES (1, 1), (2, 1)", new(2, 2)),
-            Digest("INSERT INTO nosuch VALUES (5)", new(1, 1)),
-            Digest("INSERT INTO t(a) VALUES (5)", new(0, 0), ordinal: 1),
-            Digest("INSERT INTO t(a) VALUES (8)", new(0, 0)),
-        ];
-        digests.Should().OnlyHaveUniqueItems().And.NotContain(0UL);
-        Digest("INSERT INTO t(a) VALUES (5)", new(3, 3)).Should().Be(digests[0], "what the leader recorded is no part of it");
-    }
-
-    [Fact]
-    public void Overruled_write_has_its_local_effect_and_leaves_no_trace_if_it_fails()
+    public void Applied_write_has_its_local_effect_and_leaves_no_trace_if_it_fails()
     {
         _database.Do("INSERT INTO t(a) VALUES (1)");
         _database.Writer.Begin(_database.NextEntry());
-        Overrule("UPDATE t SET a = a + 10", new(0, 0), 0)
-            .Should()
-            .BeOfType<WriteOutcome.Succeeded>()
-            .Which.Effect.RowsAffected.Should()
-            .Be(1);
-        Overrule("INSERT INTO t VALUES (2, 2), (3, 11)", new(2, 3), 1)
+        Apply("UPDATE t SET a = a + 10", new(0, 0), 0).Should().BeOfType<WriteOutcome.Succeeded>().Which.Effect.RowsAffected.Should().Be(1);
+        Apply("INSERT INTO t VALUES (2, 2), (3, 11)", new(2, 3), 1)
             .Should()
             .BeOfType<WriteOutcome.Failed>()
             .Which.Failure.Code.Should()
             .Be(FailureCode.Constraint);
-        Overrule("INSERT INTO t(a) VALUES (12)", new(1, 2), 2).Should().BeOfType<WriteOutcome.Succeeded>();
+        Apply("INSERT INTO t(a) VALUES (12)", new(1, 2), 2).Should().BeOfType<WriteOutcome.Succeeded>();
         _database.Writer.Commit();
         _database.Value("SELECT group_concat(a) FROM (SELECT a FROM t ORDER BY a)").Text.Should().Be("11,12");
     }
 
     [Fact]
-    public void Overruled_write_that_rolls_back_its_entry_sets_TransactionLost()
+    public void Applied_write_that_rolls_back_its_entry_sets_TransactionLost()
     {
         _database.Do("INSERT INTO t(a) VALUES (1)");
         var entry = _database.NextEntry();
         _database.Writer.Begin(entry);
-        Overrule("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
-        Overrule("INSERT OR ROLLBACK INTO t(a) VALUES (1)", new(1, 3), 1).Should().BeOfType<WriteOutcome.Failed>();
+        Apply("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
+        Apply("INSERT OR ROLLBACK INTO t(a) VALUES (1)", new(1, 3), 1).Should().BeOfType<WriteOutcome.Failed>();
         _database.Writer.TransactionLost.Should().BeTrue();
         _database.Writer.Rollback();
         _database.Writer.Begin(entry);
-        Overrule("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
+        Apply("INSERT INTO t(a) VALUES (2)", new(1, 2), 0);
         _database.Writer.Commit();
         _database.Value("SELECT group_concat(a) FROM t").Text.Should().Be("1,2");
     }
@@ -143,19 +122,8 @@ public sealed class ReplayTests : IDisposable
         _database.Do("CREATE TABLE more(a)");
     }
 
-    private WriteOutcome Overrule(string sql, WriteEffect effect, int ordinal) =>
+    private WriteOutcome Apply(string sql, WriteEffect effect, int ordinal) =>
         _database.Writer.Apply(new(_database.Command(Sql(sql)), effect), ordinal, collectRows: false);
-
-    private ulong Digest(string sql, WriteEffect recorded, int ordinal = 0)
-    {
-        _database.Writer.Begin(_database.NextEntry());
-        var digest = this.Invoking(_ => _database.Writer.Replay(new(_database.Command(Sql(sql)), recorded), ordinal, false))
-            .Should()
-            .Throw<ReplayMismatchException>()
-            .Which.Effect;
-        _database.Writer.Rollback();
-        return digest;
-    }
 
     private IReadOnlyList<StatementResult> Replay(string sql, WriteEffect effect, bool collectRows) =>
         _database.Writer.Replay(new(_database.Command(Sql(sql)), effect), 0, collectRows);

@@ -164,7 +164,7 @@ public sealed class SchemaLimitTests : IDisposable
         var apply = () =>
         {
             _db.Writer.Replay(write, 0, collectRows: false);
-            _db.Writer.CommitOrDiverge();
+            _db.Writer.CommitUnlessRejected();
         };
 
         apply.Should().Throw<StorageFailedException>().Which.IsInternalError.Should().BeTrue();

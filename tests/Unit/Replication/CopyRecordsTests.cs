@@ -1,5 +1,6 @@
 using DistDb.Node.Platform;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Storage;
 
 namespace DistDb.Tests.Unit.Replication;
 
@@ -10,19 +11,15 @@ public sealed class CopyRecordsTests : IDisposable
 
     public void Dispose() => _folder.Delete(recursive: true);
 
-    /// <summary>Otherwise a node reports a second independent replica that it no longer has after a kill.</summary>
     [Fact]
-    public void A_confirmation_is_reported_only_when_a_restart_would_know_it()
+    public void The_records_of_version_0_6_are_continued()
     {
-        var copies = Open();
-        copies.Add("a", new(5), origin: 7, isComplete: true);
+        File.WriteAllText(Path.Combine(new NodeFolder(_folder.FullName, new(0)).Path, CopyRecords.FileName), "5 77 True a\n");
 
-        copies.Confirm("a", new(6)).Should().BeTrue();
-        (copies.HasUnconfirmed, Open().HasUnconfirmed).Should().Be((true, true));
+        Open().Add("b", new(6), isComplete: true);
 
-        copies.Sweep();
-        (copies.HasUnconfirmed, Open().HasUnconfirmed).Should().Be((false, false));
+        (Open().IndexOf("a").Value, Open().IndexOf("b").Value).Should().Be((5, 6));
     }
 
-    private CopyRecords Open() => new(new(_folder.FullName, new(0)), logId: 100, NodeRuntime.Machine);
+    private CopyRecords Open() => new(new(_folder.FullName, new(0)), NodeRuntime.Machine);
 }

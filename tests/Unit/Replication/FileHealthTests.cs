@@ -1,3 +1,4 @@
+using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Tests.Support;
@@ -7,15 +8,12 @@ namespace DistDb.Tests.Unit.Replication;
 /// <summary>The permissions for a file in each state and after each event.</summary>
 public sealed class FileHealthTests
 {
+    private static readonly FileMark _mark = new(Id: 1, Index: 7, IsOfRejection: false, "A write has differed.");
+
     private static readonly Dictionary<string, Func<FileHealth, FileHealth>> _events = new()
     {
-        ["found equal"] = h => h.FoundEqual(new(9)),
-        ["found different"] = h => h.FoundDifferent(),
-        ["disputed"] = h => h.Disputed(true),
-        ["diverged"] = h => h.Diverged(new(new(7), 1, "", DateTimeOffset.UnixEpoch, IsOfCommit: false, "main")),
-        ["vote won"] = h => h.Reinstated().Disputed(false).DivergenceEnded(),
-        ["vote lost"] = h => h.Superseded(new(7), "The disk is bad.", DateTimeOffset.UnixEpoch),
-        ["contradicted"] = h => h.Contradicted(new(8), DateTimeOffset.UnixEpoch),
+        ["found equal"] = h => h.FoundEqual(),
+        ["stopped"] = h => h.Stopped("The disk is bad.", DateTimeOffset.UnixEpoch),
         ["condemned"] = h => h.Condemned("The disk is bad.", DateTimeOffset.UnixEpoch),
         ["set aside"] = h => h.SetAside("quarantine"),
         ["found outdated"] = h => h.FoundOutdated("The disk is bad.", DateTimeOffset.UnixEpoch),
@@ -26,11 +24,7 @@ public sealed class FileHealthTests
     private static readonly Dictionary<string, string> _ways = new()
     {
         ["Good"] = "found equal",
-        ["Disputed"] = "disputed",
-        ["Outvoted"] = "found different",
-        ["Divergent"] = "diverged",
-        ["Contradicted"] = "contradicted",
-        ["Superseded"] = "vote lost",
+        ["Stopped"] = "stopped",
         ["Condemned"] = "condemned",
         ["Missing"] = "condemned, set aside",
         ["Outdated"] = "found outdated",
@@ -71,15 +65,8 @@ public sealed class FileHealthTests
         }
 
         var next = apply();
-        var name = next switch
-        {
-            { IsBeingReplaced: false, IsSuperseded: false, Divergence: not null } => "Divergent",
-            { State: ContentState.Good, IsDisputed: true } => "Disputed",
-            { State: ContentState.Good, DifferenceAt: not null } => "Contradicted",
-            _ => next.State.ToString(),
-        };
-        name.Should().Be(expected);
-        next.Reason.Should().Be(next.IsBeingReplaced || next.IsSuperseded ? "The disk is bad." : null);
+        next.State.ToString().Should().Be(expected);
+        next.Reason.Should().Be(next.State == ContentState.Good ? null : "The disk is bad.");
     }
 
     [Fact]
@@ -93,8 +80,9 @@ public sealed class FileHealthTests
         After($"{Repair}, {Repair}, condemned, set aside").Installed(isOfConfirmed: false).RepairCount.Should().Be(2);
         const string CatchUp = "found outdated, installed";
         After($"{CatchUp}, {CatchUp}, {CatchUp}, condemned").IsBeyondRepair.Should().BeFalse();
-        const string LostVote = "diverged, vote lost, installed";
-        After($"{LostVote}, {LostVote}, {LostVote}, condemned").IsBeyondRepair.Should().BeFalse();
+
+        // A tenant can cause any number of marks.
+        After($"{Repair}, {Repair}, {Repair}").Marked(_mark, default).Condemned("", default).IsBeyondRepair.Should().BeFalse();
     }
 
     [Fact]
@@ -105,23 +93,23 @@ public sealed class FileHealthTests
     }
 
     [Theory]
-    [InlineData(nameof(ContentState.Good), true, true, true)]
-    [InlineData(nameof(ContentState.Outvoted), true, false, false)]
-    [InlineData("Contradicted", true, false, true)]
-    [InlineData(nameof(ContentState.Superseded), false, false, false)]
-    [InlineData(nameof(ContentState.Condemned), false, false, false)]
-    [InlineData(nameof(ContentState.Missing), false, false, false)]
-    [InlineData(nameof(ContentState.Outdated), false, false, false)]
-    public void The_state_determines_the_permissions(string state, bool canServe, bool isTrusted, bool isSound)
+    [InlineData(nameof(ContentState.Good), true)]
+    [InlineData(nameof(ContentState.Stopped), false)]
+    [InlineData(nameof(ContentState.Condemned), false)]
+    [InlineData(nameof(ContentState.Missing), false)]
+    [InlineData(nameof(ContentState.Outdated), false)]
+    public void The_state_determines_the_permissions_and_a_mark_leaves_only_local_reads(string state, bool isUsable)
     {
         var health = After(_ways[state]);
-        (health.CanServe, health.IsTrusted, health.IsSound).Should().Be((canServe, isTrusted, isSound));
-        (health.Disputed(true).CanServe, health.Disputed(true).IsTrusted).Should().Be((canServe, false));
+        (health.CanRead, health.CanServe, health.IsSound).Should().Be((isUsable, isUsable, isUsable));
 
-        var diverged = health.Diverged(new(new(7), 1, "", DateTimeOffset.UnixEpoch, IsOfCommit: false, "main"));
-        (diverged.CanServe, diverged.IsTrusted, diverged.IsSound).Should().Be((false, false, false));
-        diverged.DivergenceEnded().Should().Be(health);
+        var marked = health.Marked(_mark, DateTimeOffset.UnixEpoch);
+        (marked.CanRead, marked.CanServe, marked.IsSound, marked.Trouble).Should().Be((isUsable, false, false, health.Trouble));
+        marked.Marked(null, DateTimeOffset.UnixEpoch).Should().Be(health);
     }
+
+    [Fact]
+    public void A_copy_keeps_its_mark() => After("found outdated").Marked(_mark, default).Installed().Mark.Should().Be(_mark);
 
     [Fact]
     public void The_first_reason_for_a_replacement_is_kept()

@@ -25,7 +25,7 @@ public sealed class SnapshotSenderTests : IDisposable
     private readonly RaftStorage _log;
     private readonly SnapshotSender _sender;
     private long _index;
-    private ulong? _origin = 9;
+    private bool _mayCopy = true;
 
     public SnapshotSenderTests()
     {
@@ -40,7 +40,8 @@ public sealed class SnapshotSenderTests : IDisposable
                 _databases,
                 _log,
                 (name, _) => Task.FromResult<PinnedDatabases?>(_databases.PinNow([name])),
-                _ => _origin is { } origin ? (origin, false) : null,
+                _ => _mayCopy,
+                _ => true,
                 (_, reason) => _problems.Enqueue(reason),
                 (_, index) => index,
                 () => new(7)
@@ -71,7 +72,7 @@ public sealed class SnapshotSenderTests : IDisposable
 
         var files = _folder.GetFiles("*", SearchOption.AllDirectories).Length;
         var offer = await OfferAsync(minIndex: 2);
-        (offer.Index, offer.Term, offer.CreatedIn, offer.Origin).Should().Be((new LogIndex(2), new Term(2), new Term(7), 9UL));
+        (offer.Index, offer.Term, offer.CreatedIn, offer.IsConfirmed).Should().Be((new LogIndex(2), new Term(2), new Term(7), true));
         var file = new byte[offer.ByteCount];
         using var hash = new SnapshotHash();
         SnapshotChunk chunk;
@@ -103,7 +104,10 @@ public sealed class SnapshotSenderTests : IDisposable
         using (var connection = PlainSqlite.Open(path))
         {
             PlainSqlite.Run(connection, $"PRAGMA page_size = {pageBytes}; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = WAL");
-            PlainSqlite.Run(connection, "CREATE TABLE _distdb_state AS SELECT 1 AS applied_index, randomblob(1000000) AS filler");
+            PlainSqlite.Run(
+                connection,
+                "CREATE TABLE _distdb_state AS SELECT 1 AS applied_index, 0 AS time_ms, 0 AS pin, randomblob(1000000) AS filler"
+            );
         }
 
         using var snapshot = PinnedDatabase.Open("odd", path, index: 1);
@@ -162,7 +166,7 @@ public sealed class SnapshotSenderTests : IDisposable
         (await FetchAsync(declined, 0))!.Bytes.IsEmpty.Should().BeTrue();
 
         var bad = await OfferAsync(minIndex: 1);
-        _origin = null;
+        _mayCopy = false;
         _sender.Discard("main");
         (await FetchAsync(bad, 0))!.Bytes.IsEmpty.Should().BeTrue();
         await _sender.OfferAsync(_peer, new(new(1), "main"));

@@ -77,7 +77,10 @@ public sealed class VerificationScheduleTests
         _schedule.ComparedUpTo.Should().Be(19);
         _schedule.Differing.Should().Equal("a");
 
-        _schedule.OnVerified(Result(first: 30, ComparisonVerdict.Healthy), isOfContent: true, _ => true, 0);
+        _schedule.OnVerified(Result(first: 30, ComparisonVerdict.Healthy) with { ChecksIndexes = false }, isOfContent: true, _ => true, 0);
+        _schedule.Differing.Should().Equal(["a"], "a quick check does not see every difference");
+
+        _schedule.OnVerified(Result(first: 40, ComparisonVerdict.Healthy) with { ChecksIndexes = true }, isOfContent: true, _ => true, 0);
         _schedule.Differing.Should().BeEmpty();
     }
 
@@ -101,14 +104,52 @@ public sealed class VerificationScheduleTests
     [Fact]
     public void A_known_difference_is_examined_at_once_and_then_less_and_less_often()
     {
-        _schedule.TakeContradicted(["a"], 0).Should().Be("a");
-        _schedule.TakeContradicted(["a"], 50).Should().BeNull("only one examination runs at a time");
+        _schedule.TakeUndecided(["a"], 0).Should().Be("a");
+        _schedule.TakeUndecided(["a"], 50).Should().BeNull("only one examination runs at a time");
         _schedule.Examined("a", 100);
-        _schedule.TakeContradicted(["a"], 1199).Should().BeNull();
-        _schedule.TakeContradicted(["a"], 1200).Should().Be("a");
+        _schedule.TakeUndecided(["a"], 1199).Should().BeNull();
+        _schedule.TakeUndecided(["a"], 1200).Should().Be("a");
         _schedule.Examined("a", 1200);
 
-        _schedule.TakeContradicted(["a", "b"], 3199).Should().Be("b");
+        _schedule.TakeUndecided(["a", "b"], 3199).Should().Be("b");
+    }
+
+    [Theory]
+    [InlineData(false, 600_000)]
+    [InlineData(true, 3000)]
+    public void A_second_repair_postpones_the_verification_of_all_unless_one_shows_its_findings(bool hasFindings, long dueMs)
+    {
+        var equal = Result(first: 20, ComparisonVerdict.Healthy) with { ChecksIndexes = true };
+        _schedule.Replaced("a", 0);
+        _schedule.OnVerified(equal, isOfContent: true, _ => true, 1000);
+        _schedule.Replaced("a", 2000);
+        _schedule.OnCompared("a", equal, isOfContent: true);
+        _schedule.TakeRequest(2500, new(30)).Should().BeNull();
+        if (hasFindings)
+        {
+            _schedule.OnVerified(equal with { Outcome = VerificationOutcome.Differs }, isOfContent: false, _ => true, 3000);
+        }
+
+        _schedule.TakeRequest(dueMs - 1, new(30)).Should().BeNull();
+        _schedule.TakeRequest(dueMs, new(30)).Should().NotBeNull();
+    }
+
+    [Fact]
+    public void The_pauses_keep_growing_across_repairs_until_one_passes_without_a_difference()
+    {
+        _schedule.TakeUndecided(["a"], 0).Should().Be("a");
+        _schedule.Examined("a", 0);
+        _schedule.TakeUndecided([], 10).Should().BeNull();
+        _schedule.TakeUndecided(["a"], 999).Should().BeNull();
+        _schedule.TakeUndecided(["a"], 1000).Should().Be("a");
+        _schedule.Examined("a", 1000);
+        _schedule.TakeUndecided(["a"], 2999).Should().BeNull();
+
+        _schedule.TakeUndecided([], 7000).Should().BeNull();
+
+        _schedule.TakeUndecided(["a"], 7000).Should().Be("a");
+        _schedule.Examined("a", 7000);
+        _schedule.TakeUndecided(["a"], 8000).Should().Be("a");
     }
 
     [Fact]

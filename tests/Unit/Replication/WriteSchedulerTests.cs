@@ -54,6 +54,12 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
     bool ILaneHost.IsUnformed => false;
 
+    bool ILaneHost.HasAlarm(string database) => false;
+
+    bool ILaneHost.IsDoubted(string database) => false;
+
+    bool IAvailability.HasAlarm(string database) => false;
+
     IReadOnlySet<string> ILaneHost.Databases { get; } = new HashSet<string> { "a", "b" };
 
     CancellationToken IAvailability.Stopped => default;
@@ -486,37 +492,35 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     }
 
     [Fact]
-    public void A_divergent_entry_waits_for_a_decision_about_this_execution_while_other_lanes_continue()
+    public void A_differing_entry_is_repeated_alone_and_a_stopped_lane_delays_no_other()
     {
-        var (earlier, divergent) = (Append(new("a")), Append(new("a")));
-        _scheduler.Committed(divergent.Index);
-        _scheduler.Overrule(divergent.Index);
+        var (earlier, differing) = (Append(new("a")), Append(new("a")));
+        _scheduler.Committed(differing.Index);
 
         Next().Should().BeOfType<WriteStep.Replay>().Which.Entries.Should().HaveCount(2);
-        _scheduler.Mismatched(_first, divergent.Index).Should().BeFalse();
+        _scheduler.Repeat(_first, differing.Index).Should().BeFalse();
         Apply((WriteStep.Replay)Next()).Should().Be(earlier.Index);
-        Next();
-        _scheduler.Mismatched(_first, divergent.Index).Should().BeTrue();
+        Next().Should().BeOfType<WriteStep.Replay>().Which.IsRepeated.Should().BeTrue();
+        _scheduler.Repeat(_first, differing.Index).Should().BeTrue();
+        _health.Update("a", h => h.Stopped("A bug.", default));
         _scheduler.Committed(Append(new("b")).Index);
         Apply((WriteStep.Replay)Next()).Should().Be(_log.LastIndex);
 
         Next().Should().BeOfType<WriteStep.Sleep>();
-        _scheduler.Overrule(divergent.Index);
-        Next().Should().BeOfType<WriteStep.Overrule>();
     }
 
     [Fact]
     public void A_suspect_leader_changes_members_but_executes_no_writes()
     {
         Lead(_self);
-        _health.Update("a", h => h.Disputed(true));
+        _health.Update("a", h => h.Marked(new(Id: 1, Index: 7, IsOfRejection: false, ""), default));
         _ = Submit();
         _scheduler.Propose(Membership.Empty, Membership.Empty);
 
         Next().Should().BeOfType<WriteStep.Configure>();
         Next().Should().BeOfType<WriteStep.Sleep>();
 
-        _health.Update("a", h => h.Disputed(false));
+        _health.Update("a", h => h.Marked(null, default));
         Next().Should().BeOfType<WriteStep.Execute>();
     }
 

@@ -4,8 +4,10 @@ using System.Text;
 using DistDb.Node.Database;
 using DistDb.Node.Disk;
 using DistDb.Node.Raft;
+using DistDb.Node.Replication;
 using DistDb.Node.Storage;
 using DistDb.Tests.Support;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace DistDb.Tests.Unit.Storage;
 
@@ -345,6 +347,25 @@ public sealed class RaftStorageTests : IDisposable
         _storage.RestoreFile();
 
         StoredFormat().Should().Be(10);
+    }
+
+    [Fact]
+    public void The_format_is_not_raised_while_the_previous_version_knows_of_a_difference()
+    {
+        File.WriteAllBytes(FilePath, CloseWithFormat(9));
+        _storage = Open();
+        var node = new NodeFolder(_folder.FullName, new(0));
+        node.Create();
+        var differences = Path.Combine(node.Path, ChecksumUpgrade.DifferencesName);
+        var upgrade = () => new ChecksumUpgrade(node, SqliteExtensions.None, TimeProvider.System, NullLogger.Instance).Run(_storage);
+
+        File.WriteAllText(differences, "shop 17\n");
+        upgrade.Should().Throw<IOException>().WithMessage("*\"shop\" differ*Nothing was changed*");
+        StoredFormat().Should().Be(9, "the operator needs DistDb 0.6 to settle the difference");
+
+        File.WriteAllText(differences, "");
+        upgrade();
+        _storage.Format.Should().Be(10);
     }
 
     [Fact]

@@ -33,7 +33,7 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
-    public void Resumptions_and_qualified_votes_have_their_own_kinds_and_need_the_new_protocol()
+    public void Resumptions_have_their_own_kinds()
     {
         var id = Guid.AllBitsSet;
         var point = new ResumePoint(new(5), new(id, 6, ulong.MaxValue), HasWriteLock: true, Master: 2, SpentMs: 7) { FollowsGroup = true };
@@ -47,17 +47,15 @@ public sealed class PeerMessageCodecTests
             {
                 Grant = new(new(4), point.Context),
             },
-            new ReplayVote(new(3), 4, IsQuestion: false, "main", 5) { Kind = VoteKind.NoFile },
         ];
 
-        messages.Select(message => (int)Encode([message])[0]).Should().Equal(46, 47, 47, 45);
-        messages.Should().OnlyContain(message => message.Protocol == ProtocolVersion.Release06);
+        messages.Select(message => (int)Encode([message])[0]).Should().Equal(46, 47, 47);
         PeerMessageCodec.ReadAll(Encode(messages), _from, _to).Skip(1).Should().Equal(messages.Skip(1));
         Encode(PeerMessageCodec.ReadAll(Encode(messages), _from, _to)).Should().Equal(Encode(messages));
     }
 
     [Fact]
-    public void Group_of_commits_is_one_message_and_needs_the_new_protocol()
+    public void Group_of_commits_is_one_message()
     {
         var (random, first, second) = (new RandomCommands(9), Guid.AllBitsSet, new Guid($"{2:x32}"));
         var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: null);
@@ -89,7 +87,7 @@ public sealed class PeerMessageCodecTests
 
         var copy = (ForwardedWrite)PeerMessageCodec.ReadAll(Encode([group]), _from, _to).Single();
 
-        (Encode([group])[0], group.Protocol).Should().Be((49, ProtocolVersion.Release06));
+        Encode([group])[0].Should().Be(49);
         (copy.Command.Group, copy.Successors.Single().Command.Group).Should().Be((group.Command.Group, successor));
         Encode([copy]).Should().Equal(Encode([group]));
         for (var i = 0; i < 2000; i++)
@@ -175,8 +173,8 @@ public sealed class PeerMessageCodecTests
 
         var kinds = messages.Where(m => m.Protocol == ProtocolVersion.Oldest).Select(m => (int)Encode([m])[0]);
 
-        int[] known = [.. Enumerable.Range(1, 11), 15, 16, .. Enumerable.Range(20, 19), .. Enumerable.Range(40, 5)];
-        kinds.Should().BeSubsetOf(known, "the oldest version knows only these");
+        int[] known = [.. Enumerable.Range(1, 11), 15, 16, .. Enumerable.Range(20, 19), .. Enumerable.Range(40, 10)];
+        kinds.Should().BeSubsetOf(known, "the oldest peer knows only these");
     }
 
     private const int Kinds = 26;
@@ -218,7 +216,8 @@ public sealed class PeerMessageCodecTests
                 Encode([actual]).Should().Equal(Encode([expected]));
                 break;
             case (NodeReport a, NodeReport e):
-                (a with { Status = default, Suspects = e.Suspects }).Should().Be(e with { Status = default });
+                (a with { Status = default, Suspects = e.Suspects, Marks = e.Marks }).Should().Be(e with { Status = default });
+                a.Marks.Should().Equal(e.Marks);
                 a.Suspects.Should().Equal(e.Suspects);
                 a.Status.ToArray().Should().Equal(e.Status.ToArray());
                 break;
@@ -306,7 +305,6 @@ public sealed class PeerMessageCodecTests
             14 => new SnapshotRequest(Index(), random.Text()),
             15 => new SnapshotOffer((ulong)random.Long(), random.Text(), Index(), term, Term(), 1 + random.Next(1000))
             {
-                Origin = (ulong)random.Long(),
                 IsConfirmed = Bool(),
                 EntryBytes = random.Next(2) * random.Next(1000),
                 Positions = new Dictionary<string, long> { [random.Text()] = Index().Value },
@@ -325,8 +323,7 @@ public sealed class PeerMessageCodecTests
             },
             19 => new VerificationRequest(Index()),
             20 => new VerificationNotice(random.Bytes(random.Next(40))),
-            21 => new ComparisonEnd(Index()),
-            22 => new ReplayVote(Index(), (ulong)random.Long(), Bool(), random.Text(), (ulong)random.Long()) { IsDecided = Bool() },
+            21 or 22 => new ComparisonEnd(Index()),
             23 => new TransactionRequest(
                 term,
                 new(random.Bytes(16)),
@@ -362,7 +359,8 @@ public sealed class PeerMessageCodecTests
             )
             {
                 Suspects = [random.Text()],
-                Holdings = new(Index(), Index(), random.Next(1000), Bool()),
+                Holdings = new(Index(), Index(), random.Next(1000)),
+                Marks = [new(random.Text(), Index(), Index(), Bool(), random.Text())],
                 IsCopying = Bool(),
             },
         };

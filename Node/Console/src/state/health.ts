@@ -47,6 +47,7 @@ const problemTitles: Record<string, string> = {
   lag: 'A node is behind',
   versions: 'Versions differ',
   data: 'Replicas differ or are incomplete',
+  alarm: 'A database refuses writes, because its replicas differ',
   clocks: 'Clocks differ',
   'disk space': 'Disk space is low',
   'write-ahead logs': 'A write-ahead log is large',

@@ -192,7 +192,7 @@ internal sealed class TenantFuzzRun
                 : throw new InvalidDataException($"{answer.Status} {answer.Text[..Math.Min(answer.Text.Length, 600)]}");
     }
 
-    /// <summary>The results are all different, or one node is outvoted. Such a write may fail, but only for its own database.</summary>
+    /// <summary>The results are all different, or one node differs. Such a write may fail, but only for its own database.</summary>
     private async Task DivergeAsync(Tenant tenant)
     {
         var random = new Random(_options.Seed);
@@ -203,6 +203,7 @@ internal sealed class TenantFuzzRun
             {
                 var answer = await tenant.RunAsync(_cluster[random.Next(3)], $"REPLACE INTO t(rowid, a) VALUES (1, {value})");
                 Count(answer.IsOk ? "divergent write" : "divergent write, refused");
+                await (answer.IsOk || random.Next(3) > 0 ? Task.CompletedTask : EndAlarmAsync(_cluster[random.Next(3)]));
             }
             catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
             {
@@ -211,6 +212,24 @@ internal sealed class TenantFuzzRun
 
             await Task.Delay(random.Next(1000));
         }
+    }
+
+    /// <summary>If the third tenant's database is under an alarm, an operator chooses a node's file. Returns whether it was.</summary>
+    private async Task<bool> EndAlarmAsync(ProcessNode node)
+    {
+        if ((await node.StatusAsync())?.GetProperty("alarms") is not { ValueKind: JsonValueKind.Array } alarms)
+        {
+            return false;
+        }
+
+        if (alarms.EnumerateArray().Any(alarm => alarm.GetProperty("database").GetString() != Divergent))
+        {
+            Find($"another tenant's database is under an alarm: {alarms}");
+        }
+
+        var answer = await node.PostAsync("/cluster/verify", $$"""{"keep":"{{Divergent}}"}""");
+        Count(answer.IsOk ? "operator's choice" : "operator's choice, refused");
+        return true;
     }
 
     private async Task OperateAsync(TenantOperator admin)
@@ -278,7 +297,8 @@ internal sealed class TenantFuzzRun
         }
 
         await _cluster.WaitUntilAsync("the nodes have repaired all databases", async () =>
-            (await Task.WhenAll(_cluster.Nodes.Select(node => node.StatusAsync()))).All(status =>
+            !await EndAlarmAsync(_cluster.Master)
+            && (await Task.WhenAll(_cluster.Nodes.Select(node => node.StatusAsync()))).All(status =>
                 status?.GetProperty("repair").ValueKind == JsonValueKind.Null
             )
         );

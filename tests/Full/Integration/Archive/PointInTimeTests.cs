@@ -22,7 +22,6 @@ public sealed class PointInTimeTests : IDisposable
 
     private readonly DirectoryInfo _place = Directory.CreateTempSubdirectory("distdb-point-in-time-");
     private readonly ListLog _log = new();
-    private readonly Dictionary<long, ulong> _overruled = [];
     private readonly DatabaseSet _set;
     private readonly LogArchiver _archiver;
     private long _timeMs = TestDatabase.StartMs;
@@ -413,68 +412,29 @@ public sealed class PointInTimeTests : IDisposable
         Rows(Directory.GetFiles(Place("all")).Single()).Should().Be(1);
     }
 
-    [Theory]
-    [InlineData(null)]
-    [InlineData(77UL)]
-    public void Overruled_entries_are_replayed_with_the_result_of_the_majority_and_no_other(ulong? otherResult)
+    /// <summary>In DistDb 0.6, only the winners of a vote recorded it in their archives.</summary>
+    [Fact]
+    public void Entry_for_which_version_0_6_chose_another_result_is_refused_if_any_archive_says_so()
     {
-        Sql("main", "CREATE TABLE t(a UNIQUE)");
+        Sql("main", "CREATE TABLE t(a)");
         var backup = BackUp("main");
         Sql("main", "INSERT INTO t VALUES (1)");
-        var duplicate = EffectDigest.Of(0, new Failure(FailureCode.Constraint, "", SQLitePCL.raw.SQLITE_CONSTRAINT_UNIQUE));
-        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (2)"), overruled: EffectDigest.Of(0, EffectOfInsert(2, 2)));
-        Record(default, Command("main", "UPDATE t SET a = a"), overruled: EffectDigest.OfPosition(_log.LastIndex.Value));
-        Record(new(1, 9), Command("main", "INSERT INTO t VALUES (1)"), overruled: duplicate);
-        Record(new(1, 3), Command("main", "INSERT OR ROLLBACK INTO t VALUES (1)"), overruled: duplicate);
-        var told = _log.LastIndex.Value;
-        _archiver.Sweep(isLast: true);
-        Rows(Rebuild(backup, PointInTimeTarget.At(told)).Path).Should().Be(2);
-
-        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (3)"), overruled: otherResult);
-        _archiver.Sweep(isLast: true);
-        Refusal(backup, PointInTimeTarget.Last)
-            .Should()
-            .StartWith(
-                otherResult is null
-                    ? $"Entry {told + 1} had a different result than in the cluster: "
-                    : $"The nodes have overruled their leader in entry {told + 1}, and its result here is not theirs."
-            )
-            .And.Contain($"Points up to entry {told} can be restored");
-    }
-
-    [Fact]
-    public void Overruled_entry_is_restored_although_the_outvoted_node_has_archived_more()
-    {
-        Sql("main", "CREATE TABLE t(a)");
-        var backup = BackUp("main");
-        Record(new(2, 0), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, EffectOfInsert(1, 1)));
-        _archiver.Sweep(isLast: true);
-        _overruled.Clear();
-        Record(EffectOfInsert(2, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
-        using var outvoted = OpenArchive("outvoted", node: 1);
-        outvoted.Sweep(isLast: true);
-
-        Rows(Rebuild(backup, PointInTimeTarget.Last, "archive", "outvoted").Path).Should().Be(2);
-    }
-
-    [Fact]
-    public void Result_of_the_outvoted_node_is_not_restored_from_its_own_backup_and_archive()
-    {
-        Sql("main", "CREATE TABLE t(a)");
-        var backup = BackUp("main");
-        Record(EffectOfInsert(1, 1), Command("main", "INSERT INTO t VALUES (1)"), overruled: EffectDigest.Of(0, EffectOfInsert(2, 1)));
         var disputed = _log.LastIndex.Value;
         _archiver.Sweep(isLast: true);
-        _overruled.Clear();
-        Record(EffectOfInsert(2, 2), Command("main", "INSERT INTO t VALUES (2)"), overruled: null);
-        using var outvoted = OpenArchive("outvoted", node: 1);
-        outvoted.Sweep(isLast: true);
+        Sql("main", "INSERT INTO t VALUES (2)");
+        using var loser = OpenArchive("loser", node: 1);
+        loser.Sweep(isLast: true);
+        var segment = ArchiveSegment.List(Place("archive")).Single().Path;
+        Scalar(segment, $"UPDATE entries SET overruled = 77 WHERE idx = {disputed}");
 
-        // The mark must also be found behind a damaged entry.
-        Scalar(ArchiveSegment.List(Place("archive")).Single().Path, $"UPDATE entries SET checksum = 0 WHERE idx = {disputed - 1}");
-        Refusal(backup, PointInTimeTarget.Last, "archive", "outvoted")
+        Refusal(backup, PointInTimeTarget.Last).Should().StartWith($"Entry {disputed} cannot be repeated");
+
+        // It must also be found behind a damaged entry.
+        Scalar(segment, $"UPDATE entries SET checksum = 0 WHERE idx = {disputed - 1}");
+        Refusal(backup, PointInTimeTarget.Last, "archive", "loser")
             .Should()
-            .StartWith($"The nodes have overruled their leader in entry {disputed}, and its result here is not theirs.");
+            .StartWith($"Entry {disputed} cannot be repeated")
+            .And.Contain($"Points up to entry {disputed - 1} can be restored");
     }
 
     [Fact]
@@ -493,7 +453,7 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     [Fact]
-    public async Task Entry_whose_commit_an_extension_has_rejected_is_replayed_without_its_writes()
+    public async Task Entry_whose_commit_an_extension_has_rejected_loses_its_writes_only_if_a_repair_follows()
     {
         await TestModule.CompileAsync(Place("extensions"));
         Sql("main", "CREATE TABLE t(a)");
@@ -501,91 +461,27 @@ public sealed class PointInTimeTests : IDisposable
         using var leader = new TestDatabase(new() { Extensions = SqliteExtensions.Read(Place("extensions")) });
         leader.Do("CREATE TABLE t(a)");
         var creation = leader.Log(Command("main", "CREATE VIRTUAL TABLE f USING tally")).Single();
-        Record(creation.Effect, creation.Command, overruled: null);
+        Record(creation.Effect, creation.Command);
         Statement[] rejected = [TestDatabase.Sql("INSERT INTO f VALUES (-1)"), TestDatabase.Sql("INSERT INTO t VALUES (1), (2)")];
-        var refusal = EffectDigest.OfRejectedCommit(SQLitePCL.raw.SQLITE_ERROR);
         leader.Execute(creation.Command);
         var transaction = leader.Log(leader.Transaction(rejected)).Single();
-        Record(transaction.Effect, transaction.Command, overruled: refusal);
-        Record(EffectOfInsert(1, 3), Command("main", "INSERT INTO t VALUES (3)"), overruled: null);
+        Record(transaction.Effect, transaction.Command);
+        Skip();
         _archiver.Sweep(isLast: true);
         var (path, extensions) = (Path.Combine(Place("made"), "rebuilt"), SqliteExtensions.Read(Place("extensions")));
+        var rebuild = () => PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, path, extensions, null, null, default);
 
-        PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, path, extensions, null, null, default);
+        // Without a repair, the commit may have succeeded on the nodes.
+        rebuild.Should().Throw<PointInTimeException>().WithMessage("*rejected the commit*");
 
+        Record(default, new() { Operation = new RepairOperation("main", _log.LastIndex.Value) { ConfirmsRejection = true } });
+        Record(EffectOfInsert(1, 3), Command("main", "INSERT INTO t VALUES (3)"));
+        _archiver.Sweep(isLast: true);
+        rebuild();
         Rows(path).Should().Be(1);
 
-        // After another difference, the digest does not show whether the nodes' extensions have rejected the commit too.
-        Record(
-            default,
-            Command("main", "") with
-            {
-                Statements = rejected,
-                IsTransaction = true,
-            },
-            EffectDigest.Of(0, new WriteEffect(3, 3))
-        );
-        _archiver.Sweep(isLast: true);
-        var later = () =>
-            PointInTime.Rebuild(backup, [Place("archive")], PointInTimeTarget.Last, path + 2, extensions, null, null, default);
-        later.Should().Throw<PointInTimeException>().WithMessage("*rejected the commit*). The nodes may have used other extensions. *");
-    }
-
-    [Theory]
-    [InlineData("INSERT INTO f VALUES (-1)", "no such module")]
-    [InlineData("CREATE VIRTUAL TABLE g USING tally", "are not available")]
-    [InlineData("INSERT INTO t VALUES (tally(1))", "no such function")]
-    [InlineData("CREATE INDEX i ON t(a COLLATE tally)", "no such collation")]
-    [InlineData("INSERT INTO t SELECT 1 FROM tally(1)", "no such table")]
-    public void Missing_extension_is_not_taken_for_a_rejected_commit(string write, string error)
-    {
-        Sql("main", "CREATE TABLE t(a)");
-        var backup = BackUp("main");
-        using (var file = new SqliteConnection($"Data Source={backup};Pooling=False"))
-        {
-            file.Open();
-            PlainSqlite.Run(file, "PRAGMA writable_schema = ON");
-            PlainSqlite.Run(file, "INSERT INTO sqlite_schema VALUES ('table', 'f', 'f', 0, 'CREATE VIRTUAL TABLE f USING tally')");
-        }
-
-        using var archiver = OpenArchive("archive", extensions: "tally 0123");
-        Record(default, Command("main", write), overruled: EffectDigest.OfRejectedCommit(SQLitePCL.raw.SQLITE_ERROR));
-        archiver.Sweep(isLast: true);
-
-        Refusal(backup, PointInTimeTarget.Last).Should().Contain(error).And.Contain("Add --extensions with their files (tally 0123)");
-    }
-
-    [Fact]
-    public void Errors_in_overruled_entries_are_accepted_unless_unknown_extensions_may_explain_them()
-    {
-        Sql("main", "CREATE TABLE t(a)");
-        Sql("main", "CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT RAISE(ABORT, 'no such module'); END");
-        var backup = BackUp("main");
-        var raised = EffectDigest.Of(0, new Failure(FailureCode.Constraint, "", SQLitePCL.raw.SQLITE_CONSTRAINT_TRIGGER));
-        var unknownTable = EffectDigest.Of(0, new Failure(FailureCode.SqlError, "", SQLitePCL.raw.SQLITE_ERROR));
-        Record(new(1, 1), Command("main", "INSERT INTO t VALUES (1)"), overruled: raised);
-        Record(new(1, 1), Command("main", "INSERT INTO only_on_the_leader VALUES (1)"), overruled: unknownTable);
-        _archiver.Sweep(isLast: true);
-        Rows(Rebuild(backup, PointInTimeTarget.Last).Path).Should().Be(0);
-
-        using (var segment = PlainSqlite.Open(ArchiveSegment.List(Place("archive")).Single().Path))
-        {
-            PlainSqlite.Run(segment, "ALTER TABLE entries DROP COLUMN extensions");
-        }
-
-        Refusal(backup, PointInTimeTarget.Last).Should().Contain($"in entry {_log.LastIndex},").And.Contain("does not tell");
-    }
-
-    [Fact]
-    public void Restarted_node_does_not_claim_its_extensions_for_earlier_entries()
-    {
-        Sql("main", "CREATE TABLE t(a)");
-        var backup = BackUp("main");
-        Record(default, Command("main", "INSERT INTO t VALUES (tally(1))"), EffectDigest.OfRejectedCommit(SQLitePCL.raw.SQLITE_ERROR));
-        using var restarted = OpenArchive("archive", extensions: "");
-        restarted.Sweep(isLast: true);
-
-        Refusal(backup, PointInTimeTarget.Last).Should().Contain("does not tell");
+        // A missing extension is not taken for a rejected commit.
+        Refusal(backup, PointInTimeTarget.Last).Should().Contain("add --extensions");
     }
 
     [Fact]
@@ -635,7 +531,7 @@ public sealed class PointInTimeTests : IDisposable
 
     private string Place(string name) => _place.CreateSubdirectory(name).FullName;
 
-    private LogArchiver OpenArchive(string folder, long from = 0, int node = 0, string extensions = "")
+    private LogArchiver OpenArchive(string folder, long from = 0, int node = 0)
     {
         var log = _log;
         if (from > 0)
@@ -654,9 +550,7 @@ public sealed class PointInTimeTests : IDisposable
             log,
             () => log.LastIndex,
             () => new(_cluster),
-            i => _overruled.TryGetValue(i.Value, out var o) ? o : null,
             i => _set.FingerprintAt(i.Value),
-            extensions,
             new FakeTimeProvider()
         );
     }
@@ -689,14 +583,8 @@ public sealed class PointInTimeTests : IDisposable
     }
 
     /// <summary>Logs a write with a given effect of the leader, without applying it to the databases.</summary>
-    private void Record(WriteEffect effect, WriteCommand command, ulong? overruled)
-    {
+    private void Record(WriteEffect effect, WriteCommand command) =>
         _log.Add(EntryKind.Command, LogCommandCodec.Encode(new WriteBatch(_timeMs, 1, [new(command, effect)])));
-        if (overruled is { } digest)
-        {
-            _overruled[_log.LastIndex.Value] = digest;
-        }
-    }
 
     /// <summary>The effect, with its hash, of inserting one row into the table <c>t</c>.</summary>
     private static WriteEffect EffectOfInsert(long rowid, long value)

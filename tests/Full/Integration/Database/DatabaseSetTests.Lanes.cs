@@ -70,24 +70,10 @@ public sealed partial class DatabaseSetTests
 
         var error = replica.Invoking(r => r.Replay(_log[2].Stamp, _log[2].Batch)).Should().Throw<ReplayMismatchException>().Which;
 
-        error.Message.Should().Contain("Entry 3 follows entry 2 there, but entry 1 on this node");
-        (error.Entry, replica.NameOf(error.Path), replica.PositionOf("main")).Should().Be((3, "main", 1));
+        error.Message.Should().Contain("Entry 3 follows entry 2 on the leader, but entry 1 on this node");
+        (error.Entry, replica.PositionOf("main")).Should().Be((3, 1));
         _log.ForEach(e => replica.Replay(e.Stamp, e.Batch));
         replica.Tables().Should().Equal(_set.Tables());
-    }
-
-    [Fact]
-    public void Overruled_entries_survive_a_restart_and_are_not_content()
-    {
-        Create("a");
-        var before = Digests();
-
-        _set.RecordOverruled(3, ulong.MaxValue);
-
-        _set.Dispose();
-        _set = Open();
-        _set.Cluster.ReadOverruled().Should().Equal(new Dictionary<long, ulong> { [3] = ulong.MaxValue });
-        Digests().Should().Equal(before);
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Scenarios;
@@ -33,9 +34,8 @@ public sealed class RejectedCommitTests : IAsyncLifetime
         (await WriteAsync("INSERT INTO f VALUES (-1)"))
             .Should()
             .BeOfType<WriteResult.NotDone>()
-            .Which.Failure.Detail.Should()
-            .Contain("rejected the commit")
-            .And.Contain("Nothing was changed");
+            .Which.Failure.Should()
+            .Match<Failure>(failure => failure.Code == FailureCode.OutcomeUnknown && failure.Detail.Contains("rejected the commit"));
 
         await cluster.UntilAsync(
             () => nodes.All(node => cluster[node].Monitor.View.Repair == null),
@@ -53,8 +53,40 @@ public sealed class RejectedCommitTests : IAsyncLifetime
             .Contain("rejected the commit");
         await cluster.UntilAsync(() => nodes.All(node => cluster[node].Monitor.View.Repair == null), "the nodes agree again");
         await cluster.CheckAsync();
+        cluster.Messages.Should().NotContain(message => message.Contains("Alarm"));
+        nodes.SelectMany(cluster.QuarantineFiles).Should().BeEmpty();
 
         async Task DoAsync(string sql) => (await WriteAsync(sql)).Should().BeOfType<WriteResult.Done>();
         Task<WriteResult> WriteAsync(string sql) => cluster[0].WriteAsync("main", [ScenarioCluster.Sql(sql)], false, null, default);
+    }
+
+    [ScenarioTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Replaying_a_confirmed_rejection_raises_no_alarm(bool joins)
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(
+            _ => ScenarioCluster.Options with { Raft = joins ? new() : ScenarioCluster.Options.Raft },
+            joins ? 1 : 2,
+            new() { Extensions = SqliteExtensions.Read(_extensions.FullName) }
+        );
+        await TenantCluster.DoAsync(cluster, 0, "main", "CREATE VIRTUAL TABLE f USING tally");
+        await cluster[0].WriteAsync("main", [ScenarioCluster.Sql("INSERT INTO f VALUES (-1)")], false, null, default);
+        await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
+        (await cluster.InsertAsync(0, "after")).Should().BeOfType<WriteResult.Done>();
+
+        if (joins)
+        {
+            await cluster.JoinAsync(1);
+        }
+        else
+        {
+            await cluster.StopAsync(1);
+            cluster.WipeDatabase(1);
+            await cluster.StartAsync(1);
+        }
+
+        await Task.Delay(TimeSpan.FromSeconds(30), cluster.Time);
+        cluster[0].Monitor.View.Alarms.Should().BeEmpty();
     }
 }

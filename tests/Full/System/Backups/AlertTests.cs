@@ -28,15 +28,16 @@ public sealed partial class AlertTests
             (await cluster.StatusAsync()).GetProperty("newest_backup_at").ValueKind == JsonValueKind.String
         );
 
-        await ShouldFireAsync(cluster, []);
+        await ShouldFireAsync(cluster.Processes, []);
         var names = (await ScrapeAsync(cluster.Master)).Select(sample => sample.Name).ToHashSet();
-        names.Should().Contain(MetricNames().Matches(await File.ReadAllTextAsync(_rules)).Select(name => name.Value));
+        var used = MetricNames().Matches(await File.ReadAllTextAsync(_rules)).Select(name => name.Value);
+        names.Should().Contain(used.Except(["distdb_alarm"]), "only that metric exists only while its alert fires");
 
         cluster.Processes[2].Kill();
-        await ShouldFireAsync(cluster, ["DistDbNodeDown", "DistDbPeerUnreachable"]);
+        await ShouldFireAsync(cluster.Processes, ["DistDbNodeDown", "DistDbPeerUnreachable"]);
 
         cluster.Processes[1].Kill();
-        await ShouldFireAsync(cluster, ["DistDbDataStale", "DistDbNodeDown", "DistDbNodeNotReady", "DistDbPeerUnreachable"]);
+        await ShouldFireAsync(cluster.Processes, ["DistDbDataStale", "DistDbNodeDown", "DistDbNodeNotReady", "DistDbPeerUnreachable"]);
     }
 
     [Fact]
@@ -51,7 +52,10 @@ public sealed partial class AlertTests
         try
         {
             await cluster.StartAsync();
-            await ShouldFireAsync(cluster, ["DistDbArchiveBehind", "DistDbArchiveFailing", "DistDbBackupFailing", "DistDbBackupTooOld"]);
+            await ShouldFireAsync(
+                cluster.Processes,
+                ["DistDbArchiveBehind", "DistDbArchiveFailing", "DistDbBackupFailing", "DistDbBackupTooOld"]
+            );
         }
         finally
         {
@@ -72,14 +76,64 @@ public sealed partial class AlertTests
         await place.DamageAsync($"backups/{list.Databases[0].Object!.Name}", content => content[..100]);
         await other.StartAsync();
 
-        await ShouldFireAsync(cluster, ["DistDbBackupDamaged", "DistDbBackupTargetShared"]);
+        await ShouldFireAsync(cluster.Processes, ["DistDbBackupDamaged", "DistDbBackupTargetShared"]);
+    }
+
+    [Fact]
+    public async Task Alarm_is_explained_by_doctor_and_an_alert_and_ends_with_the_advised_command()
+    {
+        await using var place = new BackupPlace();
+        var extensions = Directory.CreateDirectory(Path.Combine(place.Folder, "extensions")).FullName;
+        await TestExtension.CompileAsync(extensions);
+        Dictionary<string, string> other = new() { [TestExtension.OtherMachine] = "1" };
+        string[] settings = ["--extensions", extensions, "--backup-to", place.Backups, "--backup-every", "1h"];
+        await using var cluster = ProcessCluster.Create(1, _ => settings, id => id == 1 ? other : []);
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        await cluster.WaitUntilAsync("there is a backup", async () =>
+            await BackupSource.ListBackupsAsync(place.Backups, default) is [_, ..]
+        );
+
+        // A node that has lost the race for the first backup can take minutes to see it. After a restart, both know of it.
+        foreach (var node in cluster.Nodes)
+        {
+            (await node.StopAsync()).Should().Be(0);
+        }
+
+        cluster.StartAll();
+        await cluster.WaitUntilReadyAsync();
+        (await cluster.Master.ExecAsync("CREATE TABLE t (a)")).Status.Should().Be(200);
+
+        await cluster.Master.ExecAsync("INSERT INTO t VALUES (steady())");
+
+        await cluster.WaitUntilAsync("the metric names the database and the statement", async () =>
+            (await ScrapeAsync(cluster.Master)).Any(s =>
+                s.Name == "distdb_alarm" && s.Labels.Contains("main") && s.Labels.Contains("steady()")
+            )
+        );
+        await ShouldFireAsync(cluster, ["DistDbAlarm", "DistDbReplicasDiffer"]);
+        var url = $"--url {cluster.Master.Address}";
+        var (exitCode, report) = await BashCommand.RunAsync(cluster.Folder, $"COLUMNS=1000 distdb doctor {url}");
+        exitCode.Should().Be(1, report);
+        report.Should().Contain("INSERT INTO t VALUES (steady())");
+        (await BashCommand.RunAsync(cluster.Folder, $"distdb show-all {url}")).Output.Should().Contain("42").And.Contain("43");
+
+        var index = (await cluster.Master.StatusAsync())!.Value.GetProperty("commit_index").GetInt64();
+        (exitCode, report) = await BashCommand.RunAsync(cluster.Folder, $"{AdvisedCommand().Match(report).Value} {url}");
+
+        exitCode.Should().Be(0, report);
+        await cluster.WaitUntilAsync("writes work again", async () => (await cluster.Master.ExecAsync("INSERT INTO t VALUES (1)")).IsOk);
+        await cluster.WaitUntilAsync("the choice has started a backup", async () =>
+            await BackupSource.ListBackupsAsync(place.Backups, default) is [.., var last] && last.Index > index
+        );
+        await cluster.ConvergeAsync();
     }
 
     /// <summary>Waits until exactly these alerts fire for the master, or for a dead node.</summary>
-    private static Task ShouldFireAsync(BackedUpCluster cluster, string[] alerts) =>
+    private static Task ShouldFireAsync(ProcessCluster cluster, string[] alerts) =>
         Wait.ForAsync(async () =>
         {
-            var up = cluster.Processes.Nodes.Select(node => new Sample("up", $"instance=\"{node.Id}\"", node.IsRunning ? "1" : "0"));
+            var up = cluster.Nodes.Select(node => new Sample("up", $"instance=\"{node.Id}\"", node.IsRunning ? "1" : "0"));
             var samples = (await ScrapeAsync(cluster.Master)).Concat(up);
             var test = new
             {
@@ -108,11 +162,8 @@ public sealed partial class AlertTests
             };
 
             // JSON is also YAML.
-            await File.WriteAllTextAsync(Path.Combine(cluster.Processes.Folder, "test.yml"), JsonSerializer.Serialize(test));
-            var (exitCode, output) = await BashCommand.RunAsync(
-                cluster.Processes.Folder,
-                $"{Prerequisites.Program("promtool")} test rules test.yml"
-            );
+            await File.WriteAllTextAsync(Path.Combine(cluster.Folder, "test.yml"), JsonSerializer.Serialize(test));
+            var (exitCode, output) = await BashCommand.RunAsync(cluster.Folder, $"{Prerequisites.Program("promtool")} test rules test.yml");
             exitCode.Should().Be(0, output);
         });
 
@@ -125,6 +176,9 @@ public sealed partial class AlertTests
 
     [GeneratedRegex(@"^(?<name>distdb_\w+)(\{(?<labels>.*)\})? (?<value>\S+)$", RegexOptions.Multiline)]
     private static partial Regex Samples();
+
+    [GeneratedRegex(@"distdb verify --keep \d --database main")]
+    private static partial Regex AdvisedCommand();
 
     [GeneratedRegex(@"\bdistdb_\w+")]
     private static partial Regex MetricNames();

@@ -65,8 +65,13 @@ public sealed class ExtensionTests : IAsyncLifetime
     {
         Dictionary<string, string> other = new() { [TestExtension.OtherMachine] = "1" };
         await using var cluster = ProcessCluster.Create(2, _ => ["--extensions", _folder.FullName], id => id == 2 ? other : []);
-        cluster.StartAll();
+
+        // If node 2 were the leader, the two others would mark their files, and the database would get an alarm instead of a repair.
+        cluster[0].Start();
+        await cluster.RestartAsync(cluster[1]);
+        await cluster.RestartAsync(cluster[2]);
         await cluster.WaitUntilReadyAsync();
+        (await cluster.FindLeaderAsync()).Id.Should().NotBe(2);
 
         // Only copies of confirmed files count, and the INSERT can start a repair before the nodes' own first comparison.
         // On a busy machine, a node can miss a comparison, or learn its result late.
@@ -76,7 +81,8 @@ public sealed class ExtensionTests : IAsyncLifetime
         );
         foreach (var sql in (string[])["CREATE TABLE t (a)", "CREATE INDEX i ON t (steady(a))", "INSERT INTO t VALUES (steady())"])
         {
-            (await cluster.Master.ExecAsync(sql)).Status.Should().Be(200);
+            var response = await cluster.Master.ExecAsync(sql);
+            response.Status.Should().Be(200, "{0}\n{1}", response.Text, cluster.Logs);
         }
 
         await cluster.Master.VerifyAsync(repair: true);
@@ -85,7 +91,7 @@ public sealed class ExtensionTests : IAsyncLifetime
         );
         (cluster[2].Log.Split("the copy is installed").Length - 1)
             .Should()
-            .Be(4, "the copy after the lost vote does not count\n{0}", cluster[2].Log);
+            .Be(3, "it gives up after three bad copies\n{0}", cluster[2].Log);
         (await cluster[2].GetAsync("/status")).Text.Should().Contain("3 copies in a row were bad");
         (await cluster[2].IsReadyAsync()).Should().BeFalse();
         (await cluster[1].ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);

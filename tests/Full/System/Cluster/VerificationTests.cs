@@ -93,10 +93,13 @@ public sealed class VerificationTests(ITestOutputHelper output)
         var found = (await cluster.Master.VerifyAsync(repair: true)).Json;
         found.GetProperty("outcome").GetString().Should().Be("differs");
         found.GetProperty("nodes")[1].GetProperty("health").GetString().Should().Be("damaged");
-        var table = found.GetProperty("databases")[0].GetProperty("tables")[0];
-        table.GetProperty("table").GetString().Should().Be("t");
+
+        // A wrong checksum starts the repair at once, so the second comparison, which would name the table, may already see the copy.
+        found.GetProperty("nodes")[1].GetProperty("damage").GetString().Should().Contain("checksum");
         await cluster.WaitUntilAsync("the node is healed", async () => victim.QuarantineFiles.Any() && await victim.IsReadyAsync());
-        (await victim.StrongQueryAsync("SELECT count(*) FROM t")).Scalar.GetInt32().Should().Be(Rows);
+        var count = await victim.StrongQueryAsync("SELECT count(*) FROM t");
+        count.Status.Should().Be(200, "{0}\n{1}", count.Text, victim.Log);
+        count.Scalar.GetInt32().Should().Be(Rows);
         await cluster.ConvergeAsync();
         victim.IsRunning.Should().BeTrue();
     }

@@ -18,10 +18,10 @@ const links: Record<string, { label: string; href: string }> = {
 
 /** The problems of the cluster, each with a link to its details. */
 export function Problems({ cluster }: { cluster: ClusterStatus }) {
-  return problemsOf(cluster).map(problem => {
+  return problemsOf(cluster).map((problem, position) => {
     const link = links[problem.name]
     return (
-      <ProblemAlert key={problem.name} problem={problem}>
+      <ProblemAlert key={`${position} ${problem.name}`} problem={problem}>
         {link && (
           <Button component="a" href={link.href} variant="default" size="xs" mt="xs">
             {link.label}
