@@ -69,7 +69,7 @@ internal sealed class NodeAvailability(
     {
         var name = health.FindFailing(database, file => file.CanServe) ?? database ?? DatabaseName.Cluster;
         var data = name == DatabaseName.Cluster ? "the data" : $"the database \"{name}\"";
-        if (health.Of(name).CanRead && rules().Alarms.ContainsKey(name))
+        if (health.Of(name).CanRead && HasAlarm(name))
         {
             return Alarm.RefusalOf(name);
         }

@@ -225,15 +225,7 @@ public sealed class DamagedPageTests
     private static void Damage(ScenarioCluster cluster, int node, string table)
     {
         var path = cluster.FolderOf(node).DatabasePath("a");
-        int page;
-        using (var connection = PlainSqlite.Open(path))
-        {
-            page = PlainSqlite
-                .Read(connection, $"SELECT rootpage FROM sqlite_master WHERE name = '{table}'", row => row.GetInt32(0))
-                .Single();
-        }
-
-        FilePages.Replace(path, $"{table} is good", $"{table} is evil", page);
+        FilePages.Replace(path, $"{table} is good", $"{table} is evil", RootOf(path, table));
     }
 
     private static Task<QueryResult> QueryTableAsync(ScenarioCluster cluster, int node, string table, string database) =>

@@ -303,17 +303,10 @@ internal sealed class DatabaseReader : IDisposable
         out bool isDone
     )
     {
-        _innerQueries.Begin(statement);
-        try
-        {
-            var failure = _runner.Fetch(statement, ref rows, memory, isEnough, out isDone);
-            _connection.ThrowIfCallbackFailed();
-            return _innerQueries.Failure ?? failure;
-        }
-        finally
-        {
-            _innerQueries.End();
-        }
+        var (collector, hasEnded) = (rows, false);
+        var failure = _innerQueries.Watch(statement, () => _runner.Fetch(statement, ref collector, memory, isEnough, out hasEnded));
+        (rows, isDone) = (collector!, hasEnded);
+        return failure;
     }
 
     private static Failure? MemoryFailure(RowCollector rows) => rows.LacksMemory ? MemoryBudget.Exhausted : null;

@@ -31,6 +31,25 @@ internal sealed unsafe class InnerQueries(Connection connection)
     /// <summary>Why the statement must be rolled back and its rows discarded, or null. Valid until <see cref="End"/>.</summary>
     public Failure? Failure { get; private set; }
 
+    /// <summary>Runs a statement, or a part of it, and checks its inner queries meanwhile.</summary>
+    /// <param name="statement">The statement.</param>
+    /// <param name="run">Steps it, and returns why that has failed, or null.</param>
+    /// <returns>Why its rows must be discarded, or null.</returns>
+    public Failure? Watch(PreparedStatement statement, Func<Failure?> run)
+    {
+        Begin(statement);
+        try
+        {
+            var failure = run();
+            connection.ThrowIfCallbackFailed();
+            return Failure ?? failure;
+        }
+        finally
+        {
+            End();
+        }
+    }
+
     /// <summary>Checks the inner queries of a statement that is about to run. <see cref="End"/> must follow.</summary>
     public void Begin(PreparedStatement statement)
     {

@@ -465,22 +465,11 @@ internal sealed class StatementExecutor(
         run.Failure = FindOversizedStep() ?? run.Failure;
     }
 
-    private Failure? RunUnlogged(RunningStatement run, PreparedStatement prepared)
-    {
-        // The guard's instance must not remember the queries that only a read may run.
-        InnerQueries innerQueries = new(connection);
-        innerQueries.Begin(prepared);
-        try
-        {
-            var failure = _runner.Run(prepared, run.Statement.Parameters, collectRows: true, out run.Result);
-            connection.ThrowIfCallbackFailed();
-            return innerQueries.Failure ?? failure;
-        }
-        finally
-        {
-            innerQueries.End();
-        }
-    }
+    // The guard's instance must not remember the queries that only a read may run.
+    private Failure? RunUnlogged(RunningStatement run, PreparedStatement prepared) =>
+        new InnerQueries(connection).Watch(prepared, () =>
+            _runner.Run(prepared, run.Statement.Parameters, collectRows: true, out run.Result)
+        );
 
     /// <summary>The one end of every statement. It decides what the connection must forget, and which rowid the client sees.</summary>
     private StatementOutcome Finish(RunningStatement run)
