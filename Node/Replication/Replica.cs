@@ -79,7 +79,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Databases.Missing.NextQuarantine = () => DatabaseQuarantine.NextFolder(folder, time.GetUtcNow());
             var errors = new InternalErrors(Databases, logger);
             Databases.SurvivesInMain = errors.SurvivesInMain;
-            Copies = new(folder, runtime);
+            Copies = new(folder, Position, runtime);
             var clusterHealth = new DatabaseStartup(folder, Databases, Log, Directory, time, logger).Open();
             Health = new(runtime);
 

@@ -192,6 +192,23 @@ public sealed class ChangedValueTests
     }
 
     [Scenario]
+    public async Task A_read_replica_does_not_end_a_doubt()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await cluster.JoinAsync(3, isReadReplica: true);
+        await cluster.UntilAsync(() => cluster[3].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
+        using (cluster.Network.Drop(letter => letter is { From: 1 or 2, Message: ComparisonReply }))
+        {
+            cluster[0].Replica.Verdicts.Doubt("b");
+            await Task.Delay(TimeSpan.FromSeconds(30), cluster.Time);
+
+            cluster[0].Replica.Verdicts.IsDoubted("b").Should().BeTrue();
+        }
+
+        await cluster.UntilAsync(() => !cluster[0].Replica.Verdicts.IsDoubted("b"), "the voters have answered");
+    }
+
+    [Scenario]
     public async Task A_follower_ends_a_doubt_that_the_leader_does_not_share()
     {
         await using var cluster = await StartWithBalanceAsync();
@@ -234,6 +251,33 @@ public sealed class ChangedValueTests
         (await ValuesAsync(cluster, 2, "SELECT n FROM t")).Should().Equal([82], "node 2 has copied the leader's file");
         await KeepAsync(cluster, 1, "b");
         await RequireHealedAsync(cluster, "b", 18);
+    }
+
+    [Scenario]
+    public async Task A_copy_that_was_on_its_way_does_not_end_an_alarm()
+    {
+        await using var cluster = await StartWithBalanceAsync();
+        await ChangeAsync(cluster, 0);
+        await cluster.StopAsync(2);
+        DatabaseFile.Delete(cluster.FolderOf(2).DatabasePath("b"));
+        var otherDonor = cluster.Network.Drop(letter => letter is { To: 1, Message: SnapshotRequest });
+        var chunks = cluster.Network.Hold(letter => letter.Message is SnapshotChunk);
+        await cluster.StartAsync(2);
+        await cluster.UntilAsync(() => chunks.Count > 0, "node 0 sends its file");
+        await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
+        await AwaitAlarmAsync(cluster, "b");
+
+        chunks.Release();
+
+        await Task.Delay(TimeSpan.FromSeconds(20), cluster.Time);
+        await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        await cluster[0].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
+        cluster.QuarantineFiles(1).Should().BeEmpty();
+        otherDonor.Dispose();
+        await KeepAsync(cluster, 1, "b");
+        await RequireHealedAsync(cluster, "b", 17);
     }
 
     [Scenario]

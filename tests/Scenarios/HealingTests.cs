@@ -275,7 +275,7 @@ public sealed class HealingTests
         Recorded().Should().Contain("c").And.NotContain("b");
 
         IEnumerable<string> Recorded() =>
-            File.ReadAllLines(Path.Combine(cluster.FolderOf(2).Path, CopyRecords.FileName)).Select(line => line.Split(' ')[^1]);
+            File.ReadAllLines(Path.Combine(cluster.FolderOf(2).Path, CopyRecords.FileName)).Select(line => line.Split(' ')[3]);
     }
 
     /// <summary>Starts a cluster in which another program has changed node 1's file of <c>a</c>.</summary>

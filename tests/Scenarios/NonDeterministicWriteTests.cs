@@ -235,6 +235,26 @@ public sealed class NonDeterministicWriteTests
         await RequireHealedAsync(cluster, "b", 101);
     }
 
+    [ScenarioTheory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task A_repair_does_not_take_the_only_file_with_a_later_write(int leader)
+    {
+        await using var cluster = await StartAsync(ScenarioCluster.Options, hasExtension: true);
+        var comparedAt = cluster[0].Monitor.View.LastLogIndex.Value;
+        using (cluster.Network.Drop(letter => letter.Message is NodeReport or ComparisonReply))
+        {
+            await DoAsync(cluster, 0, "b", "UPDATE t SET n = 100 + (machine() > 0)");
+            await cluster.ElectAsync(leader);
+
+            await RequireRefusedAsync(cluster, new RepairOperation("b", comparedAt) { Replaced = [0] });
+        }
+
+        await AwaitAlarmAsync(cluster, "b");
+        await KeepAsync(cluster, 0, "b");
+        await RequireHealedAsync(cluster, "b", 100);
+    }
+
     [Scenario]
     public async Task A_repair_clears_no_mark_that_is_newer_than_its_comparison()
     {

@@ -14,8 +14,8 @@ internal sealed record DatabaseReport(UInt128 Hash, string? Damage = null, bool 
     /// <summary>The file's mark, or null.</summary>
     public FileMark? Mark { get; init; }
 
-    /// <summary>The last entry that the file has received with a copy, and not executed; 0 if there is none.</summary>
-    public long CopyIndex { get; init; }
+    /// <inheritdoc cref="CopyRecords.ArrivalOf"/>
+    public long CopyArrival { get; init; }
 
     /// <summary>
     /// The digests of its tables, as <see cref="Database.Comparison.ContentCodec"/> encodes them. They only tell operators where replicas
@@ -128,16 +128,16 @@ internal sealed class ComparisonTally
             : report.Damage is not null ? ComparisonVerdict.Damaged
             : Healthy.Count == 0 ? ComparisonVerdict.Undecided
             : ComparisonVerdict.Differs;
-        return new(node, health, report.Damage, report.Problem);
+        return new(node, _voters.Contains(node), health, report.Damage, report.Problem);
     }
 
     /// <summary>
     /// Whether nodes with equal content are right. Marked files do not count: followers also agree if the cause was a state of the leader's
-    /// connection, and then only the leader has what clients were told. Neither does a file that has received a known difference with a
-    /// copy, because it only repeats its donor.
+    /// connection, and then only the leader has what clients were told. Neither does a copy that has arrived after a known
+    /// difference, because it may only repeat its donor.
     /// </summary>
     private bool Decides(IEnumerable<NodeId> equal) =>
-        equal.Intersect(_voters).Count(voter => MarkOf(voter) is null && !(_reports[voter].CopyIndex >= _differenceAt))
+        equal.Intersect(_voters).Count(voter => MarkOf(voter) is null && !(_reports[voter].CopyArrival >= _differenceAt))
             >= Quorum.Size(_voters.Length)
         || IsRejectedByAll(equal);
 

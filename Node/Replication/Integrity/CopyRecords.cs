@@ -11,8 +11,9 @@ namespace DistDb.Node.Replication.Integrity;
 /// Remembers on disk which of this node's files are copies, because comparisons and backups from before a copy are about another
 /// file (ADR 44). Thread safe.
 /// <code>
-/// copies    lines "index 0 is-complete name"; the last one of a file counts, and the second field is no longer used
+/// copies    lines "index 0 is-complete name arrival"; the last one of a file counts
 /// </code>
+/// Version 0.6 had another use for the second field, and no arrival.
 /// </summary>
 internal sealed class CopyRecords
 {
@@ -20,6 +21,7 @@ internal sealed class CopyRecords
     public const string FileName = "copies";
 
     private readonly string _path;
+    private readonly ReplicaPosition _position;
     private readonly NodeRuntime _runtime;
 
     // Held while the file is written. Readers do not wait for it.
@@ -30,25 +32,27 @@ internal sealed class CopyRecords
 
     /// <summary>Reads the records, and deletes the databases whose installation an earlier process has not completed.</summary>
     /// <param name="folder">The node's folder. Its databases are closed.</param>
+    /// <param name="position">Tells when a copy arrives.</param>
     /// <param name="runtime">The node's runtime.</param>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public CopyRecords(NodeFolder folder, NodeRuntime runtime)
+    public CopyRecords(NodeFolder folder, ReplicaPosition position, NodeRuntime runtime)
     {
-        (_path, _runtime) = (Path.Combine(folder.Path, FileName), runtime);
+        (_path, _position, _runtime) = (Path.Combine(folder.Path, FileName), position, runtime);
 
         // A power failure may have left a part of the last line, before anything depended on it.
         var lines = (File.Exists(_path) ? File.ReadAllText(_path) : "").Split('\n');
         foreach (var line in lines.SkipLast(1))
         {
             if (
-                line.Split(' ') is not [var indexText, _, var state, var name]
+                line.Split(' ') is not [var indexText, _, var state, var name, .. var rest]
                 || !long.TryParse(indexText, CultureInfo.InvariantCulture, out var index)
+                || !long.TryParse(rest.FirstOrDefault(indexText), CultureInfo.InvariantCulture, out var arrival)
             )
             {
                 throw new IOException($"The file {_path} is damaged. Nothing was changed. Delete it, and run distdb verify.");
             }
 
-            _copies[name] = new(new(index), IsComplete: state == bool.TrueString);
+            _copies[name] = new(new(index), new(arrival), IsComplete: state == bool.TrueString);
         }
 
         _isChanged = lines.Length - 1 > _copies.Count || lines[^1].Length > 0;
@@ -70,6 +74,12 @@ internal sealed class CopyRecords
     /// <summary>The last entry that a file has received with a copy, and not executed; zero if there is none.</summary>
     public LogIndex IndexOf(string name) => Find(name).Index;
 
+    /// <summary>
+    /// The last entry that this node had begun to apply when a copy replaced a file; zero if there is none. Comparisons up to that entry
+    /// have seen the old file, or none.
+    /// </summary>
+    public LogIndex ArrivalOf(string name) => Find(name).Arrival;
+
     /// <summary>Records a copy. That is on disk when this returns.</summary>
     /// <param name="name">Its file.</param>
     /// <param name="index">The last entry that it includes.</param>
@@ -77,7 +87,7 @@ internal sealed class CopyRecords
     public void Add(string name, LogIndex index, bool isComplete)
     {
         using var saving = _runtime.Enter(_saving);
-        var (copy, exists) = (new Copy(index, isComplete), File.Exists(_path));
+        var (copy, exists) = (new Copy(index, LogIndex.Max(index, _position.Dispatched), isComplete), File.Exists(_path));
         lock (_lock)
         {
             (_copies[name], _isChanged) = (copy, _isChanged || !exists);
@@ -91,6 +101,19 @@ internal sealed class CopyRecords
         else
         {
             Save();
+        }
+    }
+
+    /// <summary>Comparisons can see a copy from now on. Those that have begun since <see cref="Add"/> may have found no file.</summary>
+    public void NoteInstalled(string name)
+    {
+        var dispatched = _position.Dispatched;
+        lock (_lock)
+        {
+            if (_copies.TryGetValue(name, out var copy) && copy.Arrival < dispatched)
+            {
+                (_copies[name], _isChanged) = (copy with { Arrival = dispatched }, true);
+            }
         }
     }
 
@@ -127,7 +150,8 @@ internal sealed class CopyRecords
         }
     }
 
-    private static string LineOf(string name, Copy copy) => FormattableString.Invariant($"{copy.Index.Value} 0 {copy.IsComplete} {name}\n");
+    private static string LineOf(string name, Copy copy) =>
+        FormattableString.Invariant($"{copy.Index.Value} 0 {copy.IsComplete} {name} {copy.Arrival.Value}\n");
 
     private Copy Find(string name)
     {
@@ -167,5 +191,5 @@ internal sealed class CopyRecords
         }
     }
 
-    private readonly record struct Copy(LogIndex Index, bool IsComplete);
+    private readonly record struct Copy(LogIndex Index, LogIndex Arrival, bool IsComplete);
 }

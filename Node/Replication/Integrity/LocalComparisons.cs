@@ -45,9 +45,6 @@ internal sealed class LocalComparisons(
 
     // The last request of each node that came before its entry.
     private readonly Dictionary<NodeId, ComparisonRequest> _early = [];
-
-    // For each repaired database, the last entry at which a comparison can have seen its old file.
-    private readonly Dictionary<string, LogIndex> _replacedAt = [];
     private LogIndex? _firstRead;
 
     /// <summary>Whether this node has had its current content since it took part in a comparison at this entry or an earlier one.</summary>
@@ -63,34 +60,7 @@ internal sealed class LocalComparisons(
             }
         }
 
-        return database is null || !HasCopySince(database, index);
-    }
-
-    /// <summary>Whether a copy has replaced the file that a comparison at an entry would have seen.</summary>
-    public bool HasCopySince(string database, LogIndex index)
-    {
-        lock (_lock)
-        {
-            if (index <= _replacedAt.GetValueOrDefault(database))
-            {
-                return true;
-            }
-        }
-
-        return copies.IndexOf(database) >= index;
-    }
-
-    /// <summary>
-    /// Notes that a copy has replaced a bad file. The copy's own entry does not tell when: a damaged file takes part in comparisons until
-    /// its copy arrives, and their results would condemn the new file.
-    /// </summary>
-    public void NoteReplaced(string database)
-    {
-        var dispatched = position.Dispatched;
-        lock (_lock)
-        {
-            _replacedAt[database] = dispatched;
-        }
+        return database is null || copies.ArrivalOf(database) < index;
     }
 
     /// <summary>The rows that a comparison has read so far.</summary>
@@ -318,7 +288,7 @@ internal sealed class LocalComparisons(
             return new(digest.Hash, digest.Damage, digest.HasAllRows)
             {
                 Mark = database.Mark,
-                CopyIndex = copies.IndexOf(name).Value,
+                CopyArrival = copies.ArrivalOf(name).Value,
                 Tables = tables.Length <= TablesBytesMax ? tables : default,
             };
         }

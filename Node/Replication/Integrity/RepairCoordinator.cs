@@ -128,7 +128,7 @@ internal sealed partial class RepairCoordinator(
         // A copy that has arrived since the comparison is not the file that it has found wrong.
         var isWrong = verdict.Keeper is { } keeper
             ? keeper != log.LogId
-            : verdict.Replaced.Contains(self) && !verifier.HasCopySince(name, new(verdict.ComparedAt));
+            : verdict.Replaced.Contains(self) && copies.ArrivalOf(name).Value < verdict.ComparedAt;
 
         // After a recovery from the loss of all other nodes, a wrong file is better than none.
         var reason =
@@ -254,6 +254,7 @@ internal sealed partial class RepairCoordinator(
         }
 
         databases.Missing.Found(name);
+        copies.NoteInstalled(name);
         FileRemoval.DeleteFolder(snapshot.Folder);
         OnInstalled(snapshot);
     }
@@ -311,6 +312,10 @@ internal sealed partial class RepairCoordinator(
     {
         health.Update(name, file => databases.Missing.Contains(name) ? file : FileHealth.Good.Marked(file.Mark, Now));
         copies.ForgetDropped(databases.IsDroppedAfter);
+        if (!databases.Names.Contains(name))
+        {
+            _keptAt.TryRemove(name, out _);
+        }
     }
 
     private void Withdraw(string name, Func<FileHealth, FileHealth> apply)

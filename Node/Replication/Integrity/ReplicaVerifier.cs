@@ -94,16 +94,12 @@ internal sealed class ReplicaVerifier(
     /// <summary>Has the new content of a database compared soon. It is not confirmed until then.</summary>
     public void Replaced(string database)
     {
-        local.NoteReplaced(database);
         lock (_lock)
         {
             // Only another verification ends the findings that the last one shows to operators.
             _schedule.Replaced(database, runtime.Time.GetTickMs(), needsAll: _last is { Database: null, HasFindings: true });
         }
     }
-
-    /// <inheritdoc cref="LocalComparisons.HasCopySince"/>
-    public bool HasCopySince(string database, LogIndex index) => local.HasCopySince(database, index);
 
     /// <summary>Has all databases compared soon, and those that were bad with their indexes.</summary>
     public void Demand()

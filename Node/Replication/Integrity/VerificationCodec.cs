@@ -30,7 +30,7 @@ internal static class VerificationCodec
             writer.WriteBool(report.HasAllRows);
             writer.WriteOptionalText(report.Problem);
             writer.WriteBytes(report.Mark?.Encode() ?? []);
-            writer.WriteSigned(report.CopyIndex);
+            writer.WriteSigned(report.CopyArrival);
             writer.WriteBytes(report.Tables.Span);
         });
         return writer.ToArray();
@@ -48,7 +48,7 @@ internal static class VerificationCodec
             )
             {
                 Mark = FileMark.Decode(r.ReadBytes()),
-                CopyIndex = r.ReadSigned(),
+                CopyArrival = r.ReadSigned(),
                 Tables = r.ReadBytes(),
             });
     }
@@ -63,6 +63,7 @@ internal static class VerificationCodec
         WriteList(writer, result.Nodes, verdict =>
         {
             writer.WriteSigned(verdict.Node.Value);
+            writer.WriteBool(verdict.IsVoter);
             writer.WriteByte((byte)verdict.Health);
             writer.WriteOptionalText(verdict.Damage);
             writer.WriteOptionalText(verdict.Problem);
@@ -97,7 +98,7 @@ internal static class VerificationCodec
             reader.ReadBool(),
             (VerificationOutcome)reader.ReadByte(),
             ReadList<NodeVerdict>(ref reader, (ref r) =>
-                new(ReadNode(ref r), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
+                new(ReadNode(ref r), r.ReadBool(), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
             ),
             ReadList<TableDifference>(ref reader, (ref r) => new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadText()))
         )

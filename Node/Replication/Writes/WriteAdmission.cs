@@ -62,6 +62,10 @@ internal sealed class WriteAdmission(
             { Operation: CreateDatabaseOperation } when disks.FindFull() is { } room => SqliteErrors.DiskFull(
                 room.Refuse(DiskUse.Write, 0)
             ),
+            { Operation: RepairOperation { Keeper: null } repair } when MayLoseLaterWrite(repair) => new(
+                FailureCode.Conflict,
+                $"The database \"{repair.Name}\" was written after its comparison. Nothing was changed; compare it again."
+            ),
             { Operation: PromoteOperation { Node: var candidate } } => RefusalToPromote(new(candidate)),
             { Client: not null, Operation: null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation }
                 when rules.Phase == ClusterPhase.Restoring => NodeAvailability.Restoring,
@@ -93,6 +97,15 @@ internal sealed class WriteAdmission(
                     && !rules.MayChangeSchema(write.SchemaNode, write.Command.Client)
                 )
             );
+
+    /// <summary>
+    /// Whether a repair could take away the only file that has the acknowledged result of a write after its comparison. The leader's own
+    /// file has all such results, unless it is marked or missing. Writes then wait anyway, so the next comparison includes them all.
+    /// </summary>
+    private bool MayLoseLaterWrite(RepairOperation repair) =>
+        VerdictOperation.IsOfClients(repair.Name)
+        && databases.PositionOf(repair.Name) > repair.ComparedAt
+        && (repair.Replaced.Contains(self.Value) || databases.Marks.Of(repair.Name) is not null || databases.Missing.Contains(repair.Name));
 
     private Failure? RefusalToPromote(NodeId candidate)
     {

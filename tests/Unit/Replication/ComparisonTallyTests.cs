@@ -81,9 +81,9 @@ public sealed class ComparisonTallyTests
     [Theory]
     [InlineData(6, true)]
     [InlineData(7, false)]
-    public void A_copy_counts_only_if_it_precedes_the_difference(long copyIndex, bool counts)
+    public void A_copy_counts_only_if_it_precedes_the_difference(long arrival, bool counts)
     {
-        var reports = Ids("aba").ToDictionary(id => id, id => Report("aba"[id.Value]) with { CopyIndex = id.Value == 2 ? copyIndex : 0 });
+        var reports = Ids("aba").ToDictionary(id => id, id => Report("aba"[id.Value]) with { CopyArrival = id.Value == 2 ? arrival : 0 });
 
         var tally = new ComparisonTally(Membership.OfVoters(Ids("aba")), reports, alarm: new(Index: 8, Since: 7, ""));
 

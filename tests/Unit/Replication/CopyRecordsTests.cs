@@ -21,5 +21,5 @@ public sealed class CopyRecordsTests : IDisposable
         (Open().IndexOf("a").Value, Open().IndexOf("b").Value).Should().Be((5, 6));
     }
 
-    private CopyRecords Open() => new(new(_folder.FullName, new(0)), NodeRuntime.Machine);
+    private CopyRecords Open() => new(new(_folder.FullName, new(0)), new(NodeRuntime.Machine), NodeRuntime.Machine);
 }
