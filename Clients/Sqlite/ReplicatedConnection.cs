@@ -316,7 +316,7 @@ internal sealed class ReplicatedConnection
             }
             catch (DistDbException e) when (e.Code == ErrorCodes.Forbidden)
             {
-                // The leader executes more queries in a transaction than it describes, such as those with sqlite_version().
+                // A node executes more queries in a transaction than it describes, such as those with sqlite_version().
                 return null;
             }
         }

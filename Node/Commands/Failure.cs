@@ -63,7 +63,7 @@ internal enum FailureCode : byte
     NoSuchToken = 19,
 
     /// <summary>
-    /// The interactive transaction was lost before its commit, because its leader failed or its database was replaced. It was rolled back.
+    /// The interactive transaction was lost before its commit, because a node failed or its database was replaced. It was rolled back.
     /// </summary>
     TransactionLost = 20,
 

@@ -35,14 +35,8 @@ internal sealed record WriteCommand
     /// </summary>
     public TransactionContext? Interactive { get; init; }
 
-    /// <summary>For a commit that returns a delegated lock, the statements for the leader to check. The log does not store it.</summary>
-    public DelegatedWork? Delegated { get; init; }
-
-    /// <summary>For a commit that shares its write lock with others, its place among them. The log does not store it.</summary>
-    public GroupPlace? Group { get; init; }
-
-    /// <summary>For a commit, the transaction whose write lock it returns; null for any other write.</summary>
-    public Guid? LockHolder => Group?.LockHolder ?? Interactive?.Transaction;
+    /// <summary>For the commit of an interactive transaction, its journal. The log stores only the statements that write.</summary>
+    public CommitRequest? Commit { get; init; }
 
     /// <summary>The context of a write with <c>"offline": true</c>, or of an outbox's epoch start. Null for any other write.</summary>
     public OfflineContext? Offline { get; init; }

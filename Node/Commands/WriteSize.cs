@@ -8,8 +8,8 @@ internal static class WriteSize
     private const int StatementOverhead = 100;
     private const int ValueOverhead = 16;
 
-    /// <summary>The size of a write in bytes, including the statements of a delegated lock that it commits.</summary>
-    public static long Of(WriteCommand write) => Of(write.Statements) + (write.Delegated?.Bytes ?? 0);
+    /// <summary>The size of a write in bytes, including the journal that it commits.</summary>
+    public static long Of(WriteCommand write) => Of(write.Statements) + (write.Commit?.Bytes ?? 0);
 
     /// <summary>The size of the statements' SQL and parameters, in bytes.</summary>
     public static long Of(IReadOnlyList<Statement> statements)

@@ -208,9 +208,6 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Set when a row was written in which FTS3 and FTS4 store their setting <c>automerge</c>.</summary>
     public bool AutomergeWasSet { get; set; }
 
-    /// <summary>Whether a statement has used the clock or a random number since <see cref="SetTimeAndSeed"/>.</summary>
-    public bool HasUsedTimeOrRandom => EntryTimeVfs.WasRead || _random!.WasUsed;
-
     /// <summary>The row to watch during the current statement, or null.</summary>
     public WatchedRow? WatchedRow { get; set; }
 

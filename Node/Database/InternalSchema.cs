@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace DistDb.Node.Database;
 
 /// <summary>The internal tables that DistDb keeps in each database. Clients can neither read nor change them.</summary>
@@ -135,12 +133,4 @@ internal static class InternalSchema
             sql.StartsWith("CREATE ", StringComparison.Ordinal)
         )}
         """;
-
-    private static readonly SearchValues<string> _namesOfFile = SearchValues.Create(
-        ["sqlite_", "pragma_", "dbstat", Prefix],
-        StringComparison.OrdinalIgnoreCase
-    );
-
-    /// <summary>Whether a statement may show a file or a connection, such as root pages, which differ between sound replicas.</summary>
-    public static bool MayShowFile(string sql) => sql.AsSpan().ContainsAny(_namesOfFile);
 }

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text.RegularExpressions;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Platform;
 using Microsoft.Data.Sqlite;
@@ -10,15 +9,12 @@ namespace DistDb.Node.Database;
 /// SQLite extensions that all connections to a node's databases load. They can change the result of writes, so all nodes need the same
 /// files. Immutable.
 /// </summary>
-internal sealed partial class SqliteExtensions
+internal sealed class SqliteExtensions
 {
     private const int Deterministic = 0x800;
 
     private readonly IReadOnlyList<Action<Sqlite3, nint>> _loaders = [];
     private readonly HashSet<string> _modules = new(StringComparer.OrdinalIgnoreCase);
-
-    // The names of all their functions and modules.
-    private readonly HashSet<string> _names = new(StringComparer.OrdinalIgnoreCase);
 
     /// <param name="fingerprint">See <see cref="Fingerprint"/>.</param>
     /// <param name="loaders">Each adds one extension to a connection.</param>
@@ -33,7 +29,6 @@ internal sealed partial class SqliteExtensions
     {
         (Fingerprint, _loaders) = (fingerprint, loaders);
         _modules.UnionWith(modules);
-        _names.UnionWith(modules.Concat(functions.Select(f => f.Name)));
         UnstableFunctions = [.. functions.Where(f => (f.Flags & Deterministic) == 0).Select(f => (f.Name, f.Arguments)).Distinct()];
     }
 
@@ -92,9 +87,6 @@ internal sealed partial class SqliteExtensions
     /// <summary>Whether the result of an extension's function may differ between nodes.</summary>
     internal bool IsUnstable(string function) => UnstableFunctions.Any(f => f.Name.Equals(function, StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Whether a name, or a word in a definition, is that of an extension's function or module.</summary>
-    internal bool IsNamedIn(string text) => Word().Matches(text).Any(word => _names.Contains(word.Value));
-
     /// <summary>Loads the extensions into a connection, which must allow it.</summary>
     /// <exception cref="StorageFailedException">An extension was removed or changed.</exception>
     internal void AddTo(Sqlite3 sqlite, nint database)
@@ -113,9 +105,6 @@ internal sealed partial class SqliteExtensions
             throw new StorageFailedException($"SQLite can no longer load the extension {file}. Restore the file.", code);
         }
     }
-
-    [GeneratedRegex(@"\w+")]
-    private static partial Regex Word();
 
     private static string DigestOf(string file) => Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(file)).AsSpan(0, 8));
 

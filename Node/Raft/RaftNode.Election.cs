@@ -60,7 +60,7 @@ internal sealed partial class RaftNode
     private void OnPreVote(PreVote m)
     {
         // A node that was cut off asks again and again. If it could raise the term when it returns, a healthy leader would have to step
-        // down, and all open transactions would end. So a node that still hears its leader refuses.
+        // down, and all writes would pause. So a node that still hears its leader refuses.
         var granted = m.Term > Term && !HasActiveLeader && MayVote && _log.IsUpToDate(m.LastLogIndex, m.LastLogTerm);
         _messages.Add(new PreVoteResponse(Id, m.From, granted ? m.Term : Term, _logId, granted, CommitIndex, CommitTerm));
     }

@@ -90,13 +90,14 @@ internal sealed class ClusterNode : IHostedService, IDisposable
             Authority,
             availability,
             statements,
-            replica.LeaderCalls,
-            replica.DelegatedLocks,
+            replica.Locks,
+            replica.Runner,
             replica.CommitGroups,
+            replica.Clock,
+            replica.Verifier.Suspect,
             runtime
         );
-        replica.LeaderCalls.Expired += Transactions.OnExpired;
-        replica.LeaderCalls.Changed += Transactions.FollowLeader;
+        replica.Locks.Lost += Transactions.OnLockLost;
         // Administration and maintenance
         _catchUp = new(Timeouts, Barrier, raft, health, availability, logger);
         Tokens = new(time, cluster, applied, _catchUp, Writes, raft, health, availability, logger);

@@ -17,7 +17,7 @@ internal sealed partial class PeerMessageRouter(
     RaftLoop raft,
     LeaderWrites writes,
     PendingWrites pending,
-    LeaderConnection leaderCalls,
+    NodeLocks locks,
     SnapshotReceiver receiver,
     SnapshotSender sender,
     MembershipRequests members,
@@ -38,11 +38,11 @@ internal sealed partial class PeerMessageRouter(
             case ForwardedWrite write when write.Command.Id.Node == from.Value:
                 writes.Enqueue(write);
                 break;
-            case TransactionRequest request:
+            case LockRequest request:
                 writes.Enqueue(from, request);
                 break;
-            case TransactionReply reply:
-                leaderCalls.Answered(reply);
+            case LockReply reply:
+                locks.Receive(reply);
                 break;
             case WriteRefused refused:
                 pending.Refused(refused.Id, refused.Term, refused.Failure);

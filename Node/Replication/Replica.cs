@@ -107,7 +107,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                     write.Operation is { } operation ? Directory.RefusalOf(operation, Applied.Rules.Protocol) : Disks.RefusalOf(write),
                 LeaderlessMax = options.RequestTimeout,
             };
-            LeaderCalls = new(options.Writes.ResendInterval, State, runtime, Send);
+            Locks = new(options.Writes.ResendInterval, State, runtime, Availability.DescribeQuorum, () => Disks.IsHanging, Send);
 
             // Content
             var local = new LocalComparisons(
@@ -208,50 +208,44 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Repair.Withdrawn += _sender.Discard;
 
             // The leader's writes
-            var clock = new EntryClock(Id, Directory, transport, time);
+            var clock = Clock = new(Id, Directory, transport, time);
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
-            var executor = new TransactionExecutor(Databases, Applied, Authority, Damage, Disks, options.Transactions);
-            CommitGroups = new(options.Transactions, Timeouts, LeaderCalls, queue, instruments, runtime);
-            DelegatedLocks = new(
+            CommitGroups = new(options.Transactions, Timeouts, Locks, instruments, runtime);
+            Runner = new(
                 Id,
                 Databases,
-                executor,
                 Scheduler,
-                Raft,
                 Position,
-                Health,
-                Verdicts,
-                CommitGroups,
-                options.Transactions,
-                runtime
-            );
-            var transactions = new LeaderTransactions(
-                Databases,
-                Position,
-                queue,
-                Scheduler,
-                executor,
+                Applied,
                 Authority,
+                Availability,
+                Damage,
+                Disks,
                 options.Transactions,
                 instruments,
-                runtime,
+                runtime
+            );
+            var lockTable = new LockTable(
+                Databases,
+                queue,
+                Scheduler,
+                Authority,
+                clock,
+                options.Transactions,
+                instruments,
+                time,
+                node => node == Id || transport.StateOf(node).IsConnected,
                 Send
-            )
-            {
-                OriginOf = node => node == Id ? default : OriginState.Of(node, transport, Raft, options.Transactions),
-                NextTimeMs = minMs => clock.Next(Math.Max(minMs, Databases.LastTimeMs)),
-                Self = Id,
-                OnDifference = Verdicts.Doubt,
-            };
-            Writes = new(Log, queue, Scheduler, transactions, resumptions, Send, Authority, Disks, _retention);
+            );
+            Writes = new(Log, queue, Scheduler, lockTable, resumptions, Send, Authority, Disks, _retention);
             var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
             var batches = new BatchExecutor(
                 Databases,
                 Raft,
                 Scheduler,
                 queue,
-                transactions,
+                lockTable,
                 admission,
                 Applied,
                 Directory,
@@ -273,8 +267,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var steps = new WriteSteps(
                 Databases,
                 Scheduler,
-                transactions,
-                DelegatedLocks,
+                lockTable,
+                Runner,
                 batches,
                 entries,
                 differing,
@@ -352,7 +346,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Raft,
                 Writes,
                 Pending,
-                LeaderCalls,
+                Locks,
                 Receiver,
                 _sender,
                 _memberRequests,
@@ -369,7 +363,8 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             State.Stopping.Register(() =>
             {
                 Pending.Stop();
-                LeaderCalls.Stop();
+                Locks.Stop();
+                Runner.Sweep();
                 verifications.Stop();
             });
             Directory.Update(core.Membership, core.MembershipIndex <= core.CommitIndex, isNew: false);
@@ -430,10 +425,11 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
 
     public PendingWrites Pending { get; }
 
-    /// <summary>The requests of this node's interactive transactions to the leader.</summary>
-    public LeaderConnection LeaderCalls { get; }
+    public NodeLocks Locks { get; }
 
-    public DelegatedLocks DelegatedLocks { get; }
+    public TransactionRunner Runner { get; }
+
+    public EntryClock Clock { get; }
 
     public CommitGroups CommitGroups { get; }
 
@@ -482,7 +478,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         }
 
         Writes.Sweep();
-        LeaderCalls.Sweep();
+        Locks.Sweep();
         _memberRequests.Sweep();
         _memberManager.Sweep();
         _formation.Sweep();
@@ -527,7 +523,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
         // First the scheduler, so that the writes it drops can be sent to the new leader.
         Writes.LeadershipChanged(leadership);
         Pending.LeadershipChanged(leadership);
-        LeaderCalls.LeadershipChanged(leadership);
+        Locks.LeadershipChanged(leadership);
         _leadershipReporter.Report(leadership);
     }
 

@@ -25,7 +25,7 @@ internal sealed record TransactionLimits
     public TimeSpan Lifetime { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>
-    /// For this long after the leader has delegated a write lock, the node passes it from one of its transactions to the next, so that they
+    /// For this long after the leader has granted a write lock, the node passes it from one of its transactions to the next, so that they
     /// commit together. A slow transaction delays the commits before it for at most twice as long. Zero turns that off. Default 50 ms,
     /// enough for about sixteen saves of EF Core on a busy machine.
     /// </summary>
@@ -35,14 +35,13 @@ internal sealed record TransactionLimits
     public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// An interactive transaction is rolled back if its client's node has not responded to the leader for this long while others wait for
-    /// the transaction; after half of it if the node is not connected either. Default 500 ms, ten heartbeats, so that writes continue
-    /// within a second of a node's failure.
+    /// A node loses a write lock if it does not respond to the leader for this long while others wait for the lock. Default 2 s, because a
+    /// full garbage collection of an application with an embedded node can take a second. A closed connection frees the lock sooner.
     /// </summary>
-    public TimeSpan OriginSilenceMax { get; init; } = TimeSpan.FromMilliseconds(500);
+    public TimeSpan LockSilence { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Maximum number of interactive transactions, open or waiting, at the leader and at each node; more are rejected as <c>overloaded</c>.
+    /// Maximum number of interactive transactions, open or waiting, at each node; more are rejected as <c>overloaded</c>.
     /// Default 1000.
     /// </summary>
     public int CountMax { get; init; } = 1000;
@@ -56,8 +55,8 @@ internal sealed record TransactionLimits
     public long BytesMax { get; init; } = 16 << 20;
 
     /// <summary>
-    /// Maximum bytes of rows that a statement returns on the leader, which sends them in one message of at most 64 MiB. With the default
-    /// <see cref="Memory"/>, that account ends at about the same size.
+    /// Maximum bytes of rows that a statement returns after the first write. With the default <see cref="Memory"/>, that account ends at
+    /// about the same size.
     /// </summary>
     public long ResultBytesMax { get; init; } = 63 << 20;
 
@@ -89,6 +88,14 @@ internal sealed record TransactionLimits
                 (options, value) => options with { Lifetime = value }
             )
             .Add(
+                "--lock-silence",
+                SettingGroup.Replication,
+                "Take the write lock from a node that does not respond for this long while other writers wait.",
+                SettingValues.Duration(TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(1)),
+                options => options.LockSilence,
+                (options, value) => options with { LockSilence = value }
+            )
+            .Add(
                 "--group-commit",
                 SettingGroup.Replication,
                 "For this long, pass the write lock among this node's transactions, and then commit them together; 0ms to disable it.",
@@ -107,10 +114,6 @@ internal sealed record TransactionLimits
 
     /// <summary>The memory for what transactions keep between their requests. A node uses the same as for its requests.</summary>
     internal MemoryBudget Memory { get; init; } = new(MemoryBudget.DefaultBytesMax);
-
-    /// <summary>How long others wait for a transaction.</summary>
-    /// <param name="wantedMs">The duration that it has asked for, in milliseconds; 0 for none.</param>
-    internal TimeSpan DurationOf(int wantedMs) => wantedMs > 0 ? TimeSpan.FromMilliseconds(wantedMs) : Timeout;
 
     /// <summary>
     /// Whether a transaction uses what other clients may soon lack. Without this, the transactions of clients that have crashed would fill

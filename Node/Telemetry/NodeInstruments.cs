@@ -139,7 +139,7 @@ internal sealed class NodeInstruments : IDisposable
         _delegatedLocks = Meter.CreateCounter<long>(
             "distdb.transaction.delegated_locks",
             "{lock}",
-            "Write locks that this leader has delegated to the node of a transaction's client."
+            "Write locks that this leader has granted to the node of a transaction's client."
         );
         _passedLocks = Meter.CreateCounter<long>(
             "distdb.transaction.passed_locks",
@@ -149,7 +149,7 @@ internal sealed class NodeInstruments : IDisposable
         _resumptions = Meter.CreateCounter<long>(
             "distdb.transaction.resumptions",
             "{transaction}",
-            "Transactions of an earlier leader that this one has executed again, by outcome: resumed or ended."
+            "Write locks that this leader was asked to continue after the failure of a node, by outcome: resumed or ended."
         );
         _leasedReads = Meter.CreateCounter<long>(
             "distdb.leased_reads",
@@ -264,13 +264,13 @@ internal sealed class NodeInstruments : IDisposable
     /// <summary>Records that a concurrent transaction has failed with <c>busy</c>.</summary>
     public void TransactionConflicted(string database) => _conflicts.Add(1, Label(MetricFamily.DatabaseLabel, database));
 
-    /// <summary>Records that this leader has delegated a write lock.</summary>
-    public void LockDelegated() => _delegatedLocks.Add(1);
+    /// <summary>Records that this leader has granted a write lock.</summary>
+    public void LockGranted() => _delegatedLocks.Add(1);
 
     /// <summary>Records that a transaction of this node has joined a group.</summary>
     public void LockPassedOn() => _passedLocks.Add(1);
 
-    /// <summary>Records that this leader has tried to resume a transaction. One whose commit is already in the log may fail here.</summary>
+    /// <summary>Records that this leader has decided about a resumed lock. One whose commit is already in the log may fail here.</summary>
     public void TransactionResumed(bool hasSucceeded) => _resumptions.Add(1, Label("outcome", hasSucceeded ? "resumed" : "ended"));
 
     /// <summary>Records a read that may use a lease.</summary>

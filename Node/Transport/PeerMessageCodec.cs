@@ -34,14 +34,6 @@ namespace DistDb.Node.Transport;
 ///                           entry-bytes
 /// 26 SnapshotChunkRequest   id:8 bytes number
 /// 27 SnapshotChunk          id:8 bytes number bytes offset sha256:bytes
-/// 28 TransactionRequest     term id:16 bytes number remaining-ms flags:byte (1 start, 2 statement, 4 describe, 8 keep alive) via
-///                           [start] [statement]
-///    start                  database caller without-foreign-keys:bool basis (-1 for none) as-of (-1 for none) may-take-long:bool
-///                           is-concurrent:bool locks-at-first-write:bool hides-ids:bool hides-rowids:bool duration-ms reads-ms
-///                           count count x (statement digest)
-///    caller                 client token token-id (each an optional text) role:byte
-/// 29 TransactionReply       term id:16 bytes number is-over:bool flags:byte (1 result, 2 failure)
-///                           [results with one result, scanned rows, declared type of each column] [failure]
 /// 30 ComparisonRequest      index database:optional text
 /// 31 ComparisonReply        index stage:byte reports:bytes problem:optional text
 /// 35 ComparisonEnd          index
@@ -52,16 +44,15 @@ namespace DistDb.Node.Transport;
 ///    failure                code:byte detail flags:byte (1 SQLite code, 2 statement, 4 result bytes, 8 counters, 16 address,
 ///                           32 the code is Internal, and was sent as SqlError)
 ///                           [SQLite code] [statement] [result bytes] [counters] [address]
-/// 42 DelegatedCommit        as 20, with work after as-of
-/// 43 DelegatedRequest       as 28 with more flags (16 requests the lock, 32 work), then [work]
-///    work                   count count x (statement digest) spent-ms master (-1 for none)
-/// 44 LockGrant              as 29, then position time-ms seed:8 bytes
-/// 46 ResumeRequest          as 28, then point work age-ms
-///    point                  position time-ms seed:8 bytes has-write-lock:bool master (-1 for none) spent-ms follows-group:bool
-/// 47 ResumableReply         as 29, then point is-grant:bool [position of the grant]
-/// 49 GroupCommit            count count x (is-delegated:bool (as 42 if so, otherwise as 20) place)
-///    place                  lock-holder:16 bytes is-first:bool (position has-heir:bool [heir:16 bytes] | predecessor:16 bytes rules)
-///    rules                  without-foreign-keys may-take-long is-concurrent locks-at-first-write hides-ids hides-rowids (each a bool)
+///    caller                 client token token-id (each an optional text) role:byte
+/// 50 LockRequest            term lock:16 bytes action:byte holder:16 bytes remaining-ms count
+///                           [database caller as-of (-1 for none) has-claim:bool [lock:16 bytes term position predecessor:optional id]]
+/// 51 LockReply              term lock:16 bytes is-granted:bool (position time-ms | failure) is-question:bool is-awaited:bool
+/// 52 Commits                count count x (as 20, then journal)
+///    journal                time-ms seed:8 bytes without-foreign-keys:bool hides-ids:bool hides-rowids:bool count count x step
+///                           rows last-id position protocol master (-1 for none) lock:optional id keeps-lock:bool predecessor:optional id
+///    step                   flags:byte (1 digest, 2 logged, 4 failed, 8 continues rowid) statement [digest:16 bytes] [failed statement]
+///    optional id            bool [16 bytes]
 /// </code>
 /// A released kind never changes. A new kind needs a new <see cref="ProtocolVersion"/> in <see cref="PeerMessage.Protocol"/>.
 /// </summary>
@@ -80,12 +71,12 @@ internal static class PeerMessageCodec
             case RaftPeerMessage { Message: var raft }:
                 WriteRaft(writer, raft);
                 break;
-            case ForwardedWrite { Command.Group: not null } m:
-                writer.WriteByte((byte)MessageKind.GroupCommit);
-                WriteGroup(writer, [m, .. m.Successors]);
+            case ForwardedWrite { Command.Commit: not null } m:
+                writer.WriteByte((byte)MessageKind.Commits);
+                WriteCommits(writer, [m, .. m.Successors]);
                 break;
             case ForwardedWrite m:
-                writer.WriteByte((byte)(m.Command.Delegated is null ? MessageKind.ForwardedWrite : MessageKind.DelegatedCommit));
+                writer.WriteByte((byte)MessageKind.ForwardedWrite);
                 WriteForwarded(writer, m);
                 break;
             case WriteRefused m:
@@ -162,11 +153,11 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Offset);
                 writer.WriteBytes(m.Sha256.Span);
                 break;
-            case TransactionRequest m:
-                WriteTransaction(writer, m);
+            case LockRequest m:
+                WriteLockRequest(writer, m);
                 break;
-            case TransactionReply m:
-                WriteTransaction(writer, m);
+            case LockReply m:
+                WriteLockReply(writer, m);
                 break;
             case ComparisonRequest m:
                 writer.WriteByte((byte)MessageKind.ComparisonRequest);
@@ -243,13 +234,12 @@ internal static class PeerMessageCodec
         LogCommandCodec.WriteCommand(writer, write.Command);
         writer.WriteOptionalText(write.Command.TokenId);
         writer.WriteSigned(write.Command.AsOf ?? -1);
-        WriteWork(writer, write.Command.Delegated);
         WriteTrace(writer, write.Trace);
         writer.WriteBool(write.IsDetached);
         writer.WriteSigned(write.Predecessor);
     }
 
-    private static ForwardedWrite ReadForwarded(ref WireReader reader, bool isDelegated) =>
+    private static ForwardedWrite ReadForwarded(ref WireReader reader) =>
         new(
             new(reader.ReadSigned()),
             reader.ReadSigned(),
@@ -259,7 +249,6 @@ internal static class PeerMessageCodec
             {
                 TokenId = reader.ReadOptionalText(),
                 AsOf = ReadOptionalIndex(ref reader),
-                Delegated = isDelegated ? ReadWork(ref reader) : null,
             },
             ReadTrace(ref reader)
         )
@@ -268,202 +257,191 @@ internal static class PeerMessageCodec
             Predecessor = reader.ReadSigned(),
         };
 
-    private static void WriteGroup(WireWriter writer, ForwardedWrite[] commits)
+    private static void WriteCommits(WireWriter writer, ForwardedWrite[] commits)
     {
         writer.WriteUnsigned((ulong)commits.Length);
-        foreach (var commit in commits)
+        foreach (var write in commits)
         {
-            writer.WriteBool(commit.Command.Delegated is not null);
-            WriteForwarded(writer, commit);
-            writer.WriteRaw(commit.Command.Group!.LockHolder.ToByteArray());
-            writer.WriteBool(commit.Command.Group is GroupPlace.First);
-            switch (commit.Command.Group)
-            {
-                case GroupPlace.First(_, var position, var heir):
-                    writer.WriteSigned(position);
-                    writer.WriteBool(heir is not null);
-                    writer.WriteRaw(heir?.ToByteArray() ?? []);
-                    break;
-                case GroupPlace.Successor(_, var predecessor, var rules):
-                    writer.WriteRaw(predecessor.ToByteArray());
-                    writer.WriteBool(rules.WithoutForeignKeys);
-                    WriteRules(writer, rules);
-                    break;
-            }
+            var commit = write.Command.Commit!;
+            WriteForwarded(writer, write);
+            writer.WriteSigned(commit.Context.TimeMs);
+            writer.WriteFixed64(commit.Context.Seed);
+            writer.WriteBool(commit.Rules.WithoutForeignKeys);
+            writer.WriteBool(commit.Rules.HidesIds);
+            writer.WriteBool(commit.Rules.HidesRowids);
+            WriteSteps(writer, commit.Steps);
+            writer.WriteSigned(commit.Effect.RowsAffected);
+            writer.WriteSigned(commit.Effect.LastInsertId);
+            writer.WriteSigned(commit.Position);
+            writer.WriteSigned(commit.Protocol);
+            writer.WriteSigned(commit.Master ?? -1);
+            WriteOptionalId(writer, commit.Lock);
+            writer.WriteBool(commit.KeepsLock);
+            WriteOptionalId(writer, commit.Predecessor);
         }
     }
 
-    private static ForwardedWrite ReadGroup(ref WireReader reader)
+    private static ForwardedWrite ReadCommits(ref WireReader reader)
     {
         var commits = new ForwardedWrite[reader.ReadCount()];
         for (var i = 0; i < commits.Length; i++)
         {
-            var commit = ReadForwarded(ref reader, isDelegated: reader.ReadBool());
-            var holder = new Guid(reader.ReadRaw(16));
-            GroupPlace place = reader.ReadBool()
-                ? new GroupPlace.First(holder, reader.ReadSigned(), reader.ReadBool() ? new(reader.ReadRaw(16)) : null)
-                : new GroupPlace.Successor(holder, new(reader.ReadRaw(16)), ReadRules(ref reader, withoutForeignKeys: reader.ReadBool()));
-            commits[i] = commit with { Command = commit.Command with { Group = place } };
+            var write = ReadForwarded(ref reader);
+            var id = write.Command.Interactive?.Transaction ?? throw new InvalidDataException("A journal must belong to a commit.");
+            var commit = new CommitRequest(
+                new(id, reader.ReadSigned(), reader.ReadFixed64()),
+                new()
+                {
+                    WithoutForeignKeys = reader.ReadBool(),
+                    HidesIds = reader.ReadBool(),
+                    HidesRowids = reader.ReadBool(),
+                },
+                ReadSteps(ref reader),
+                new(reader.ReadSigned(), reader.ReadSigned()),
+                reader.ReadSigned(),
+                reader.ReadInt32()
+            )
+            {
+                Master = reader.ReadInt32() is >= 0 and var master ? master : null,
+                Lock = ReadOptionalId(ref reader),
+                KeepsLock = reader.ReadBool(),
+                Predecessor = ReadOptionalId(ref reader),
+            };
+            commits[i] = write with { Command = write.Command with { Commit = commit } };
         }
 
-        return commits is [var first, .. var successors] && Array.TrueForAll(commits, commit => commit.Command.Interactive is not null)
+        return commits is [var first, .. var successors]
             ? first with
             {
                 Successors = successors,
             }
-            : throw new InvalidDataException("A group must consist of commits.");
+            : throw new InvalidDataException("A message has no commit.");
     }
 
-    /// <summary>Writes all rules but the one about foreign keys, which has an earlier place in the start of a transaction.</summary>
-    private static void WriteRules(WireWriter writer, TransactionRules rules)
+    private static void WriteSteps(WireWriter writer, IReadOnlyList<JournalStep> steps)
     {
-        writer.WriteBool(rules.MayTakeLong);
-        writer.WriteBool(rules.IsConcurrent);
-        writer.WriteBool(rules.LocksAtFirstWrite);
-        writer.WriteBool(rules.HidesIds);
-        writer.WriteBool(rules.HidesRowids);
-    }
-
-    private static TransactionRules ReadRules(ref WireReader reader, bool withoutForeignKeys) =>
-        new()
+        writer.WriteUnsigned((ulong)steps.Count);
+        foreach (var step in steps)
         {
-            WithoutForeignKeys = withoutForeignKeys,
-            MayTakeLong = reader.ReadBool(),
-            IsConcurrent = reader.ReadBool(),
-            LocksAtFirstWrite = reader.ReadBool(),
-            HidesIds = reader.ReadBool(),
-            HidesRowids = reader.ReadBool(),
-        };
+            writer.WriteByte(
+                (byte)(
+                    (step.Digest is null ? 0 : 1) | (step.Logged is null ? 0 : 2) | (step.HasFailed ? 4 : 0) | (step.ContinuesRowid ? 8 : 0)
+                )
+            );
+            LogCommandCodec.WriteStatement(writer, step.Statement);
+            if (step.Digest is { } digest)
+            {
+                writer.WriteFixed64((ulong)(digest >> 64));
+                writer.WriteFixed64((ulong)digest);
+            }
 
-    private static void WriteTransaction(WireWriter writer, TransactionRequest message)
-    {
-        var kind =
-            message.Resumption is not null ? MessageKind.ResumeRequest
-            : message.IsAboutDelegation ? MessageKind.DelegatedRequest
-            : MessageKind.TransactionRequest;
-        writer.WriteByte((byte)kind);
-        writer.WriteSigned(message.Term.Value);
-        writer.WriteRaw(message.Transaction.ToByteArray());
-        writer.WriteSigned(message.Number);
-        writer.WriteSigned(message.RemainingMs);
-        writer.WriteByte(
-            (byte)(
-                (message.Start is null ? 0 : 1)
-                | (message.Statement is null ? 0 : 2)
-                | (message.Describes ? 4 : 0)
-                | (message.IsKeepAlive ? 8 : 0)
-                | (message.RequestsLock ? 16 : 0)
-                | (message.Delegated is null ? 0 : 32)
-            )
-        );
-        writer.WriteSigned(message.Via?.Value ?? -1);
-        if (message.Start is { } start)
-        {
-            writer.WriteText(start.Database);
-            WriteCaller(writer, start.Caller);
-            writer.WriteBool(start.Rules.WithoutForeignKeys);
-            writer.WriteSigned(start.BasisIndex ?? -1);
-            writer.WriteSigned(start.AsOf ?? -1);
-            WriteRules(writer, start.Rules);
-            writer.WriteSigned(start.DurationMs);
-            writer.WriteSigned(start.ReadsMs);
-            WriteSeenResults(writer, start.Reads);
-        }
-
-        if (message.Statement is { } statement)
-        {
-            LogCommandCodec.WriteStatement(writer, statement);
-        }
-
-        WriteWork(writer, message.Delegated);
-        if (message.Resumption is var (point, work, ageMs))
-        {
-            WritePoint(writer, point);
-            WriteWork(writer, work);
-            writer.WriteSigned(ageMs);
+            if (step.HasFailed)
+            {
+                LogCommandCodec.WriteStatement(writer, step.Logged!);
+            }
         }
     }
 
-    private static void WritePoint(WireWriter writer, ResumePoint point)
+    private static JournalStep[] ReadSteps(ref WireReader reader)
     {
-        writer.WriteSigned(point.Position.Value);
-        writer.WriteSigned(point.Context.TimeMs);
-        writer.WriteFixed64(point.Context.Seed);
-        writer.WriteBool(point.HasWriteLock);
-        writer.WriteSigned(point.Master ?? -1);
-        writer.WriteSigned(point.SpentMs);
-        writer.WriteBool(point.FollowsGroup);
+        var steps = new JournalStep[reader.ReadCount()];
+        for (var i = 0; i < steps.Length; i++)
+        {
+            var (has, statement) = (reader.ReadByte(), LogCommandCodec.ReadStatement(ref reader));
+            UInt128? digest = (has & 1) != 0 ? new(reader.ReadFixed64(), reader.ReadFixed64()) : null;
+            var logged = (has & 4) != 0 ? LogCommandCodec.ReadStatement(ref reader) : statement;
+            steps[i] = new(statement, digest, (has & 2) != 0 ? logged : null, ContinuesRowid: (has & 8) != 0);
+        }
+
+        return steps;
     }
 
-    private static ResumePoint ReadPoint(ref WireReader reader, Guid transaction) =>
-        new(
-            ReadIndex(ref reader),
-            new(transaction, reader.ReadSigned(), reader.ReadFixed64()),
-            reader.ReadBool(),
-            ReadMaster(ref reader),
-            reader.ReadInt32()
-        )
-        {
-            FollowsGroup = reader.ReadBool(),
-        };
-
-    private static int? ReadMaster(ref WireReader reader) => reader.ReadSigned() is >= 0 and <= int.MaxValue and var id ? (int)id : null;
-
-    private static void WriteSeenResults(WireWriter writer, IReadOnlyList<SeenResult> results)
+    private static void WriteLockRequest(WireWriter writer, LockRequest request)
     {
-        writer.WriteUnsigned((ulong)results.Count);
-        foreach (var (statement, digest) in results)
+        writer.WriteByte((byte)MessageKind.LockRequest);
+        writer.WriteSigned(request.Term.Value);
+        writer.WriteRaw(request.Lock.ToByteArray());
+        writer.WriteByte((byte)request.Action);
+        writer.WriteRaw(request.Holder.ToByteArray());
+        writer.WriteSigned(request.RemainingMs);
+        writer.WriteSigned(request.Count);
+        if (request.Target is var (database, caller, asOf, claim))
         {
-            LogCommandCodec.WriteStatement(writer, statement);
-            writer.WriteUnsigned((ulong)(digest >> 64));
-            writer.WriteUnsigned((ulong)digest);
+            writer.WriteText(database);
+            WriteCaller(writer, caller);
+            writer.WriteSigned(asOf ?? -1);
+            WriteClaim(writer, claim);
         }
     }
 
-    private static void WriteWork(WireWriter writer, DelegatedWork? work)
+    private static LockRequest ReadLockRequest(ref WireReader reader)
     {
-        if (work is not null)
+        var (term, id, action) = (new Term(reader.ReadSigned()), new Guid(reader.ReadRaw(16)), (LockAction)reader.ReadByte());
+        return new(term, id, Enum.IsDefined(action) ? action : throw new InvalidDataException("A lock request has an unknown action."))
         {
-            WriteSeenResults(writer, work.Statements);
-            writer.WriteSigned(work.SpentMs);
-            writer.WriteSigned(work.Master ?? -1);
-        }
-    }
-
-    private static DelegatedWork ReadWork(ref WireReader reader) =>
-        new(ReadSeenResults(ref reader), reader.ReadInt32(), ReadMaster(ref reader));
-
-    private static TransactionRequest ReadTransactionRequest(ref WireReader reader)
-    {
-        var term = new Term(reader.ReadSigned());
-        var id = new Guid(reader.ReadRaw(16));
-        var number = reader.ReadInt32();
-        var remainingMs = reader.ReadInt32();
-        var has = reader.ReadByte();
-        var via = reader.ReadSigned();
-        var start = (has & 1) != 0 ? ReadStart(ref reader) : null;
-        return new(term, id, number, remainingMs, start, (has & 2) != 0 ? LogCommandCodec.ReadStatement(ref reader) : null)
-        {
-            Describes = (has & 4) != 0,
-            IsKeepAlive = (has & 8) != 0,
-            RequestsLock = (has & 16) != 0,
-            Delegated = (has & 32) != 0 ? ReadWork(ref reader) : null,
-            Via = via is >= 0 and <= int.MaxValue ? new((int)via) : null,
+            Holder = new(reader.ReadRaw(16)),
+            RemainingMs = reader.ReadInt32(),
+            Count = reader.ReadInt32(),
+            Target = action is LockAction.Acquire or LockAction.Resume
+                ? new(reader.ReadText(), ReadCaller(ref reader), ReadOptionalIndex(ref reader), ReadClaim(ref reader))
+                : null,
         };
     }
 
-    private static TransactionStart ReadStart(ref WireReader reader)
+    /// <summary>Writes a claim, or that there is none. Tickets contain claims too.</summary>
+    internal static void WriteClaim(WireWriter writer, LockClaim? claim)
     {
-        var (database, caller, withoutForeignKeys) = (reader.ReadText(), ReadCaller(ref reader), reader.ReadBool());
-        var (basisIndex, asOf) = (ReadOptionalIndex(ref reader), ReadOptionalIndex(ref reader));
-        return new(database, caller, ReadRules(ref reader, withoutForeignKeys), basisIndex)
+        WriteOptionalId(writer, claim?.Lock);
+        if (claim is not null)
         {
-            AsOf = asOf,
-            DurationMs = reader.ReadInt32(),
-            ReadsMs = reader.ReadInt32(),
-            Reads = ReadSeenResults(ref reader),
+            writer.WriteSigned(claim.Term.Value);
+            writer.WriteSigned(claim.Position);
+            WriteOptionalId(writer, claim.Predecessor);
+        }
+    }
+
+    /// <summary>Reverses <see cref="WriteClaim"/>.</summary>
+    internal static LockClaim? ReadClaim(ref WireReader reader) =>
+        ReadOptionalId(ref reader) is { } id ? new(id, new(reader.ReadSigned()), reader.ReadSigned(), ReadOptionalId(ref reader)) : null;
+
+    private static void WriteLockReply(WireWriter writer, LockReply reply)
+    {
+        writer.WriteByte((byte)MessageKind.LockReply);
+        writer.WriteSigned(reply.Term.Value);
+        writer.WriteRaw(reply.Lock.ToByteArray());
+        writer.WriteBool(reply.Grant is not null);
+        if (reply.Grant is var (position, timeMs))
+        {
+            writer.WriteSigned(position.Value);
+            writer.WriteSigned(timeMs);
+        }
+        else
+        {
+            WriteFailure(writer, reply.Failure!);
+        }
+
+        writer.WriteBool(reply.IsQuestion);
+        writer.WriteBool(reply.IsAwaited);
+    }
+
+    private static LockReply ReadLockReply(ref WireReader reader)
+    {
+        var (term, id) = (new Term(reader.ReadSigned()), new Guid(reader.ReadRaw(16)));
+        LockGrant? grant = reader.ReadBool() ? new(ReadIndex(ref reader), reader.ReadSigned()) : null;
+        return new(term, id, grant, grant is null ? ReadFailure(ref reader) : null)
+        {
+            IsQuestion = reader.ReadBool(),
+            IsAwaited = reader.ReadBool(),
         };
     }
+
+    private static void WriteOptionalId(WireWriter writer, Guid? id)
+    {
+        writer.WriteBool(id is not null);
+        writer.WriteRaw(id?.ToByteArray() ?? []);
+    }
+
+    private static Guid? ReadOptionalId(ref WireReader reader) => reader.ReadBool() ? new(reader.ReadRaw(16)) : null;
 
     private static void WriteCaller(WireWriter writer, Caller caller)
     {
@@ -481,94 +459,6 @@ internal static class PeerMessageCodec
         };
 
     private static long? ReadOptionalIndex(ref WireReader reader) => reader.ReadSigned() is >= 0 and var index ? index : null;
-
-    private static SeenResult[] ReadSeenResults(ref WireReader reader)
-    {
-        var count = reader.ReadCount();
-        var reads = count == 0 ? [] : new SeenResult[count];
-        for (var i = 0; i < count; i++)
-        {
-            reads[i] = new(LogCommandCodec.ReadStatement(ref reader), new(reader.ReadUnsigned(), reader.ReadUnsigned()));
-        }
-
-        return reads;
-    }
-
-    private static void WriteTransaction(WireWriter writer, TransactionReply message)
-    {
-        var kind =
-            message.Point is not null ? MessageKind.ResumableReply
-            : message.Grant is null ? MessageKind.TransactionReply
-            : MessageKind.LockGrant;
-        writer.WriteByte((byte)kind);
-        writer.WriteSigned(message.Term.Value);
-        writer.WriteRaw(message.Transaction.ToByteArray());
-        writer.WriteSigned(message.Number);
-        writer.WriteBool(message.IsOver);
-        writer.WriteByte((byte)((message.Result is null ? 0 : 1) | (message.Failure is null ? 0 : 2)));
-        if (message.Result is { } result)
-        {
-            StatementResultCodec.Write(writer, [result]);
-            writer.WriteSigned(result.ScannedRows);
-            foreach (var declared in result.Rows?.Declared ?? [])
-            {
-                writer.WriteOptionalText(declared);
-            }
-        }
-
-        if (message.Failure is { } failure)
-        {
-            WriteFailure(writer, failure);
-        }
-
-        if (message.Point is { } point)
-        {
-            // A grant has the same context.
-            WritePoint(writer, point);
-            writer.WriteBool(message.Grant is not null);
-            if (message.Grant is { } grant)
-            {
-                writer.WriteSigned(grant.Position.Value);
-            }
-        }
-        else if (message.Grant is var (position, context))
-        {
-            writer.WriteSigned(position.Value);
-            writer.WriteSigned(context.TimeMs);
-            writer.WriteFixed64(context.Seed);
-        }
-    }
-
-    private static TransactionReply ReadTransactionReply(ref WireReader reader)
-    {
-        var term = new Term(reader.ReadSigned());
-        var id = new Guid(reader.ReadRaw(16));
-        var number = reader.ReadInt32();
-        var isOver = reader.ReadBool();
-        var has = reader.ReadByte();
-        StatementResult? result = null;
-        if ((has & 1) != 0)
-        {
-            result = StatementResultCodec.Read(ref reader) is [var only]
-                ? only with
-                {
-                    ScannedRows = reader.ReadSigned(),
-                }
-                : throw new InvalidDataException("A response has several results.");
-            if (result.Rows is { } rows)
-            {
-                var declared = new string?[rows.Columns.Count];
-                for (var i = 0; i < declared.Length; i++)
-                {
-                    declared[i] = reader.ReadOptionalText();
-                }
-
-                result = result with { Rows = rows with { Declared = declared } };
-            }
-        }
-
-        return new(term, id, number, isOver, result, (has & 2) != 0 ? ReadFailure(ref reader) : null);
-    }
 
     private static void WriteTrace(WireWriter writer, ActivityContext trace)
     {
@@ -690,10 +580,10 @@ internal static class PeerMessageCodec
             case <= MessageKind.InstallSnapshot or MessageKind.LeaseRequest or MessageKind.LeaseResponse:
                 var term = new Term(reader.ReadSigned());
                 return new RaftPeerMessage(ReadRaft(kind, ref reader, from, to, term));
-            case MessageKind.ForwardedWrite or MessageKind.DelegatedCommit:
-                return ReadForwarded(ref reader, isDelegated: kind == MessageKind.DelegatedCommit);
-            case MessageKind.GroupCommit:
-                return ReadGroup(ref reader);
+            case MessageKind.ForwardedWrite:
+                return ReadForwarded(ref reader);
+            case MessageKind.Commits:
+                return ReadCommits(ref reader);
             case MessageKind.WriteRefused:
                 return new WriteRefused(ReadId(ref reader), new(reader.ReadSigned()), ReadFailure(ref reader));
             case MessageKind.WriteDuplicate:
@@ -740,23 +630,10 @@ internal static class PeerMessageCodec
                     Offset = reader.ReadSigned(),
                     Sha256 = reader.ReadBytes(),
                 };
-            case MessageKind.TransactionRequest or MessageKind.DelegatedRequest:
-                return ReadTransactionRequest(ref reader);
-            case MessageKind.TransactionReply:
-                return ReadTransactionReply(ref reader);
-            case MessageKind.ResumeRequest:
-                var request = ReadTransactionRequest(ref reader);
-                return request with
-                {
-                    Resumption = new(ReadPoint(ref reader, request.Transaction), ReadWork(ref reader), reader.ReadInt32()),
-                };
-            case MessageKind.ResumableReply:
-                var resumable = ReadTransactionReply(ref reader);
-                var point = ReadPoint(ref reader, resumable.Transaction);
-                return resumable with { Point = point, Grant = reader.ReadBool() ? new(ReadIndex(ref reader), point.Context) : null };
-            case MessageKind.LockGrant:
-                var reply = ReadTransactionReply(ref reader);
-                return reply with { Grant = new(ReadIndex(ref reader), new(reply.Transaction, reader.ReadSigned(), reader.ReadFixed64())) };
+            case MessageKind.LockRequest:
+                return ReadLockRequest(ref reader);
+            case MessageKind.LockReply:
+                return ReadLockReply(ref reader);
             case MessageKind.ComparisonRequest:
                 return new ComparisonRequest(ReadIndex(ref reader), reader.ReadOptionalText());
             case MessageKind.ComparisonReply:

@@ -2,7 +2,6 @@ using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Database.Native;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Transactions;
@@ -76,92 +75,6 @@ public sealed class ChangedValueTests
         await RequireHealedAsync(cluster, "b", 17);
     }
 
-    [ScenarioTheory]
-    [InlineData(0, true)]
-    [InlineData(0, false)]
-    [InlineData(1, true)]
-    [InlineData(1, false)]
-    public async Task A_client_of_node_1_that_retries_does_not_write_it_back(int changed, bool isImmediate)
-    {
-        await using var cluster = await StartWithBalanceAsync();
-        await ChangeAsync(cluster, changed);
-        var options = isImmediate ? _immediate : _deferred;
-        var comparisons = cluster.Network.Hold(letter => letter.Message is ComparisonReply);
-
-        (await WithdrawAsync(cluster, options)).Should().Be(TransactionJournal.Differs);
-        var again = WithdrawAsync(cluster, options);
-        await Task.Delay(TimeSpan.FromSeconds(0.3), cluster.Time);
-        comparisons.Release();
-        for (var count = 0; await again is not null; count++)
-        {
-            count.Should().BeLessThan(20);
-            await Task.Delay(TimeSpan.FromSeconds(0.3), cluster.Time);
-            again = WithdrawAsync(cluster, options);
-        }
-
-        await RequireHealedAsync(cluster, "b", 7);
-    }
-
-    [Scenario]
-    public async Task It_is_not_written_back_if_its_node_becomes_the_leader_before_the_verdict()
-    {
-        await using var cluster = await StartWithBalanceAsync();
-        await ChangeAsync(cluster, 1);
-        using (cluster.Network.Drop(letter => letter.Message is ComparisonReply))
-        {
-            (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
-            await cluster.ElectAsync(1);
-
-            (await WithdrawAsync(cluster, _immediate)).Should().NotBeNull();
-            (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.NotDone>();
-        }
-
-        await cluster.UntilAsync(() => cluster.QuarantineFiles(1).Length > 0, "the file is set aside");
-        await RequireHealedAsync(cluster, "b", 17);
-    }
-
-    [Scenario]
-    public async Task A_node_that_hangs_does_not_delay_the_writers_that_wait_for_a_comparison()
-    {
-        await using var cluster = await StartWithBalanceAsync(size: 5);
-        await ChangeAsync(cluster, 1);
-        using var hanging = cluster.Network.Drop(letter => letter is { From: 4, Message: ComparisonReply });
-        (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
-
-        await WriteAsync(cluster, 2, "b").WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
-    }
-
-    [Scenario]
-    public async Task A_comparison_that_waits_for_a_hanging_node_does_not_delay_the_next_doubt()
-    {
-        await using var cluster = await StartWithBalanceAsync();
-        using var hanging = cluster.Network.Drop(letter => letter is { From: 2, Message: ComparisonReply });
-
-        for (var round = 0; round < 3; round++)
-        {
-            cluster[0].Replica.Verdicts.Doubt("b");
-            await WriteAsync(cluster, 1, "b").WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
-            await Task.Delay(TimeSpan.FromSeconds(3), cluster.Time);
-        }
-    }
-
-    [Scenario]
-    public async Task A_follower_that_doubts_waits_for_a_slow_leader_before_it_has_any_file_repaired()
-    {
-        await using var cluster = await StartWithBalanceAsync(size: 5);
-        await ChangeAsync(cluster, 4);
-        using (cluster.Network.Drop(letter => letter is { From: 0, Message: ComparisonReply }))
-        {
-            cluster[4].Replica.Verdicts.Doubt("b");
-            await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
-
-            cluster.QuarantineFiles(4).Should().BeEmpty("the repair would also end a doubt of the leader, whose file was not compared");
-        }
-
-        await cluster.UntilAsync(() => !cluster[4].Replica.Verdicts.IsDoubted("b"), "node 4 has had its file compared");
-        await RequireHealedAsync(cluster, "b", 17);
-    }
-
     /// <summary>A power failure can take the creation from the cluster's file. Its replay then replaces the copy.</summary>
     [Scenario]
     public async Task A_file_that_is_created_again_from_the_log_no_longer_counts_as_a_copy()
@@ -181,53 +94,13 @@ public sealed class ChangedValueTests
     }
 
     [Scenario]
-    public async Task An_unfounded_doubt_ends_without_a_majority_if_another_node_has_the_same_rows()
-    {
-        await using var cluster = await StartWithBalanceAsync(size: 4);
-        using var hanging = cluster.Network.Drop(letter => letter is { From: > 1, Message: ComparisonReply });
-
-        cluster[0].Replica.Verdicts.Doubt("b");
-
-        await WriteAsync(cluster, 1, "b");
-    }
-
-    [Scenario]
-    public async Task A_read_replica_does_not_end_a_doubt()
-    {
-        await using var cluster = await StartWithBalanceAsync();
-        await cluster.JoinAsync(3, isReadReplica: true);
-        await cluster.UntilAsync(() => cluster[3].Readiness.IsReady && cluster.IsSettled(), "the read replica has joined");
-        using (cluster.Network.Drop(letter => letter is { From: 1 or 2, Message: ComparisonReply }))
-        {
-            cluster[0].Replica.Verdicts.Doubt("b");
-            await Task.Delay(TimeSpan.FromSeconds(30), cluster.Time);
-
-            cluster[0].Replica.Verdicts.IsDoubted("b").Should().BeTrue();
-        }
-
-        await cluster.UntilAsync(() => !cluster[0].Replica.Verdicts.IsDoubted("b"), "the voters have answered");
-    }
-
-    [Scenario]
-    public async Task A_follower_ends_a_doubt_that_the_leader_does_not_share()
-    {
-        await using var cluster = await StartWithBalanceAsync();
-
-        cluster[1].Replica.Verdicts.Doubt("b");
-
-        (await QueryAsync(cluster, 1, "b")).Should().BeOfType<QueryResult.NotDone>();
-        await cluster.UntilAsync(() => !cluster[1].Replica.Verdicts.IsDoubted("b"), "node 1 has had its file compared");
-        await RequireHealedAsync(cluster, "b", 17);
-    }
-
-    [Scenario]
     public async Task It_raises_an_alarm_between_two_voters_even_if_an_index_shows_the_damage()
     {
         await using var cluster = await StartWithBalanceAsync(size: 2);
         await DoAsync(cluster, 0, "b", "CREATE INDEX i ON t(n)");
         await ChangeStoppedAsync(cluster, 0, () => ChangeRowInPlace(cluster, 0));
 
-        (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
+        await cluster[1].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
 
         await AwaitAlarmAsync(cluster, "b");
         await KeepAsync(cluster, 1, "b");
@@ -323,7 +196,7 @@ public sealed class ChangedValueTests
     {
         await using var cluster = await StartWithBalanceAsync(size: 2);
         await ChangeAsync(cluster, 0);
-        (await WithdrawAsync(cluster, _immediate)).Should().Be(TransactionJournal.Differs);
+        await cluster[1].Verifications.VerifyAsync(repairs: true, Caller.Node, default);
         await Task.Delay(TimeSpan.FromSeconds(0.2), cluster.Time);
         await Task.WhenAll(cluster.CrashAsync(0), cluster.CrashAsync(1));
 
@@ -344,14 +217,14 @@ public sealed class ChangedValueTests
         await using var cluster = await StartWithBalanceAsync();
         await DoAsync(cluster, 0, "b", "CREATE TABLE payout(amount)");
         await ChangeAsync(cluster, 0);
-        using var transaction = cluster[1].Transactions.Open(_deferred with { LocksAtFirstWrite = false }, out _)!;
+        using var transaction = cluster[0].Transactions.Open(_deferred with { LocksAtFirstWrite = false }, out _)!;
         (await transaction.BeginAsync(_limit, default)).Should().BeNull();
         (await RunAsync(transaction, "UPDATE t SET n = n - 50 WHERE n >= 50")).Result!.RowsAffected.Should().Be(1);
         (await RunAsync(transaction, "INSERT INTO payout VALUES (50)")).Failure.Should().BeNull();
 
         var result = await transaction.CommitAsync(_limit, default);
 
-        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.OutcomeUnknown);
+        result.Should().BeOfType<WriteResult.Done>();
         await AwaitAlarmAsync(cluster, "b");
         (await QueryAsync(cluster, 2, "b")).Should().BeOfType<QueryResult.NotDone>();
 
@@ -360,25 +233,6 @@ public sealed class ChangedValueTests
         await RequireHealedAsync(cluster, "b", 31);
         var payouts = await cluster[2].QueryAsync("b", ScenarioCluster.Sql("SELECT amount FROM payout"), true, default, default);
         payouts.Should().BeOfType<QueryResult.Done>().Which.Rows.Rows.Should().ContainSingle();
-    }
-
-    [ScenarioTheory]
-    [InlineData("SELECT random(), n FROM t")]
-    [InlineData("SELECT strftime('%f'), n FROM t")]
-    [InlineData("SELECT rootpage FROM sqlite_master")]
-    [InlineData("PRAGMA table_info(t)")]
-    [InlineData("SELECT * FROM missing")]
-    [InlineData("SELECT machine()")]
-    public async Task Reads_that_may_differ_between_sound_files_raise_no_suspicion(string read)
-    {
-        await using var cluster = await StartAsync(ScenarioCluster.Options, hasExtension: true);
-        using var transaction = cluster[1].Transactions.Open(_deferred, out _)!;
-        (await transaction.BeginAsync(_limit, default)).Should().BeNull();
-        await RunAsync(transaction, read);
-
-        (await RunAsync(transaction, "UPDATE t SET n = 1")).Failure.Should().BeNull();
-
-        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
     }
 
     /// <summary>Nothing is compared unless there is a reason.</summary>
@@ -411,21 +265,6 @@ public sealed class ChangedValueTests
 
     private static Task<WriteResult> CopyAsync(ScenarioCluster cluster, string name) =>
         cluster[0].Templates.CopyAsync(new(name, "b", IfNotExists: false), new(), _limit, default);
-
-    /// <summary>Reads the balance at node 1, and writes it back reduced by 10. Returns the first error, or null.</summary>
-    private static async Task<Failure?> WithdrawAsync(ScenarioCluster cluster, TransactionOptions options)
-    {
-        using var transaction = cluster[1].Transactions.Open(options, out var refusal);
-        if ((refusal ?? await transaction!.BeginAsync(_limit, default)) is { } failure)
-        {
-            return failure;
-        }
-
-        var read = await RunAsync(transaction!, "SELECT n FROM t NOT INDEXED");
-        return read.Failure
-            ?? (await RunAsync(transaction!, $"UPDATE t SET n = {read.Result!.Rows!.Rows[0][0].Integer - 10}")).Failure
-            ?? (await transaction!.CommitAsync(_limit, default) as WriteResult.NotDone)?.Failure;
-    }
 
     private static async Task<(StatementResult? Result, Failure? Failure)> RunAsync(Transaction transaction, string sql)
     {

@@ -15,7 +15,7 @@ using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>A node passes the write lock among its own transactions, and commits them in one log entry (ADR 56).</summary>
+/// <summary>A node passes the write lock among its own transactions, and commits them in one log entry (ADR 61).</summary>
 public sealed class CommitGroupTests
 {
     private const string Count = "SELECT count(*) FROM w";
@@ -32,8 +32,7 @@ public sealed class CommitGroupTests
 
         var results = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => AppendAsync(cluster[node])));
 
-        // The first transaction of the leader finds no contention, and so commits alone.
-        results.Select(result => Done(result).Index).Distinct().Should().HaveCount(node == 0 ? 2 : 1);
+        results.Select(result => Done(result).Index).Distinct().Should().ContainSingle();
         await RequireChainAsync(cluster, 8);
     }
 
@@ -104,7 +103,7 @@ public sealed class CommitGroupTests
         var (commit, member) = await FormAsync(cluster[1], Insert("lost"));
         (await ReadAsync(member, Count)).Should().Be(1);
         await (end == "commit" ? RunAsync(member, Insert("copied")) : Task.CompletedTask);
-        Falsify(cluster, commit => commit.Command.Group is GroupPlace.First);
+        Falsify(cluster, InsertsLostRow);
         await (end == "statement after the group" ? commit : Task.CompletedTask);
 
         var failure = end switch
@@ -136,7 +135,7 @@ public sealed class CommitGroupTests
         await Task.Delay(TimeSpan.FromMilliseconds(5), cluster.Time);
         var commit = first.CommitAsync(_limit, default);
         (await begin).Should().BeNull();
-        Falsify(cluster, commit => commit.Command.Group is GroupPlace.First);
+        Falsify(cluster, InsertsLostRow);
         Failed(await commit);
         if (state == "cancelled")
         {
@@ -221,15 +220,12 @@ public sealed class CommitGroupTests
         await using var cluster = await ScenarioCluster.StartAsync();
         var (commit, member) = await FormAsync(cluster[1], Insert("first"));
         await RunAsync(member, Insert("second"));
-        Falsify(cluster, commit => commit.Command.Group is GroupPlace.Successor);
+        Falsify(cluster, commit => commit.Command.Commit is { Predecessor: not null });
 
-        Failed(await member.CommitAsync(_limit, default)).Should().Be(TransactionJournal.Differs);
+        Failed(await member.CommitAsync(_limit, default)).Should().Be(TransactionJournal.Irreproducible);
 
         Done(await commit);
-
-        // The next write waits for the comparison, and its client notices nothing else.
-        (await cluster.InsertAsync(2, "next")).Should().BeOfType<WriteResult.Done>();
-        cluster.Network.Sent.Should().Contain(letter => letter.Message is ComparisonReply);
+        await cluster.UntilAsync(() => cluster.Network.Sent.Any(letter => letter.Message is ComparisonReply), "the files are compared");
     }
 
     [Scenario]
@@ -386,7 +382,7 @@ public sealed class CommitGroupTests
         await using var cluster = await ScenarioCluster.StartAsync();
         await Task.WhenAll(AppendAsync(cluster[0]), AppendAsync(cluster[0]));
         var (commit, member) = await FormAsync(cluster[0], Insert("2"));
-        var late = cluster.Network.Hold(letter => letter is { From: 0, Message: TransactionRequest or ForwardedWrite });
+        var late = cluster.Network.Hold(letter => letter is { From: 0, Message: LockRequest or ForwardedWrite });
         var waiting = AppendAsync(cluster[1]);
 
         await cluster[0].Replica.Raft.TransferLeadershipAsync();
@@ -404,7 +400,7 @@ public sealed class CommitGroupTests
         await using var cluster = await ScenarioCluster.StartAsync();
         var (commit, member) = await FormAsync(cluster[1], "INSERT INTO w(rowid, token) VALUES (100, 'first')");
         (await ReadAsync(member, Count)).Should().Be(1);
-        var held = cluster.Network.Hold(letter => letter is { From: 1, Message: ForwardedWrite or TransactionRequest });
+        var held = cluster.Network.Hold(letter => letter is { From: 1, Message: ForwardedWrite or LockRequest });
         var rollback = member.RollBackAsync(_limit, default).AsTask();
         await cluster.ElectAsync(2);
         Done(await cluster.InsertAsync(2, "between"));
@@ -433,10 +429,12 @@ public sealed class CommitGroupTests
         {
             foreach (var commit in letter.Message is ForwardedWrite first ? first.Successors.Prepend(first).Where(which) : [])
             {
-                var seen = (List<SeenResult>)commit.Command.Delegated!.Statements;
-                seen[^1] = seen[^1] with { Digest = 0 };
+                var steps = (JournalStep[])commit.Command.Commit!.Steps;
+                steps[^1] = new(ScenarioCluster.Sql("DELETE FROM w WHERE 0"), 0, ScenarioCluster.Sql("DELETE FROM w WHERE 0"), false);
             }
         };
+
+    internal static bool InsertsLostRow(ForwardedWrite commit) => commit.Command.Commit?.Steps[^1].Statement.Sql == Insert("lost");
 
     /// <summary>Commits a write while another transaction waits. Returns that commit, and the other transaction with the lock.</summary>
     internal static async Task<(Task<WriteResult> Commit, Transaction Member)> FormAsync(ClusterNode node, string write)

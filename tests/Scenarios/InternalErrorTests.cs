@@ -45,22 +45,18 @@ public sealed class InternalErrorTests
         await cluster.CheckAsync();
     }
 
-    [ScenarioTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_bug_in_a_statement_ends_only_its_transaction(bool isOnOpenEntry)
+    [Scenario]
+    public async Task A_bug_in_a_statement_ends_only_its_transaction()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         using var good = await BeginAsync(cluster, "INSERT INTO w(rowid, token) VALUES (-1, 'good')");
         using var bad = await BeginAsync(cluster, "INSERT INTO w(rowid, token) VALUES (-2, 'bad')");
-        Break(cluster, 0, typeof(RegexpFunction));
-        var entries = cluster.Network.Hold(letter => isOnOpenEntry && letter.Message is RaftPeerMessage);
+        Break(cluster, 1, typeof(RegexpFunction));
         var other = cluster.InsertAsync(0, "other");
         await PauseAsync(cluster);
 
         var outcome = await bad.RunAsync(ScenarioCluster.Sql($"INSERT INTO w(token) VALUES ({Matches})"), _limit, default);
-        (outcome.Failure?.Code, outcome.IsOver, other.IsCompleted).Should().Be((FailureCode.Internal, true, !isOnOpenEntry));
-        entries.Release();
+        (outcome.Failure?.Code, outcome.IsOver).Should().Be((FailureCode.Internal, true));
         (await other).Should().BeOfType<WriteResult.Done>();
         (await good.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
         await cluster.CheckAsync();

@@ -100,7 +100,7 @@ public sealed class LockVisibilityTests
     [ScenarioTheory]
     [InlineData("SAVEPOINT s")]
     [InlineData("DELETE FROM w WHERE 0")]
-    public async Task Read_of_a_transaction_that_already_runs_on_the_leader_sees_the_group(string first)
+    public async Task Read_of_a_transaction_that_already_runs_in_the_lane_sees_the_group(string first)
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => WithGroups(0.4));
         using var reader = await BeginAsync(cluster[1], Leased(TransactionMode.Concurrent), first);
@@ -112,21 +112,19 @@ public sealed class LockVisibilityTests
     }
 
     [Scenario]
-    public async Task Heir_that_is_resumed_ahead_of_its_group_makes_way_for_it()
+    public async Task Open_member_continues_if_its_group_reaches_a_new_leader_late()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var held = cluster.Network.Hold(letter =>
-            letter.Message is ForwardedWrite or TransactionRequest { Resumption.Point.FollowsGroup: false }
-        );
-        var (commit, heir) = await FormAsync(cluster[1], Insert("first"));
+        var held = cluster.Network.Hold(letter => letter.Message is ForwardedWrite or LockRequest { IsResumption: true });
+        var (commit, member) = await FormAsync(cluster[1], Insert("first"));
         await cluster.ElectAsync(2);
         await Task.Delay(TimeSpan.FromSeconds(0.6), cluster.Time);
         held.Release();
 
-        var step = heir.RunAsync(ScenarioCluster.Sql(Count), _limit, default);
+        (await ReadAsync(member, Count)).Should().Be(1);
 
-        Done(await commit.WaitAsync(TimeSpan.FromSeconds(2), cluster.Time));
-        (await step).Failure.Should().Be(TransactionJournal.PredecessorLost);
+        Done(await commit);
+        Done(await member.CommitAsync(_limit, default));
     }
 
     [Scenario]
@@ -183,7 +181,7 @@ public sealed class LockVisibilityTests
     public async Task Member_continues_if_the_commit_before_it_has_failed_and_it_has_only_read_elsewhere()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        Falsify(cluster, commit => commit.Command.Group is GroupPlace.First);
+        Falsify(cluster, InsertsLostRow);
         var (commit, member) = await FormAsync(cluster[1], Insert("lost"));
         await cluster.UntilAsync(() => commit.IsCompleted, "the commit has failed");
 
@@ -203,7 +201,7 @@ public sealed class LockVisibilityTests
         using var holder =
             stage == "in a group" ? (await FormAsync(cluster[1], Insert("0"))).Member : await BeginAsync(cluster[1], _immediate);
         var insert = ScenarioCluster.Sql($"INSERT INTO w(rowid, token) VALUES (9, {await CountAsync(cluster[1], ReadConsistency.Leased)})");
-        var held = cluster.Network.Hold(letter => letter is { From: 1, Message: ForwardedWrite or TransactionRequest });
+        var held = cluster.Network.Hold(letter => letter is { From: 1, Message: ForwardedWrite or LockRequest });
         var early = stage == "committing" ? InsertAndCommitAsync() : null;
         await cluster.ElectAsync(2);
         Done(await cluster.InsertAsync(2, "between"));
@@ -219,7 +217,7 @@ public sealed class LockVisibilityTests
     }
 
     [Scenario]
-    public async Task Lock_holder_whose_first_statement_has_run_on_an_open_entry_survives_a_failover()
+    public async Task Lock_holder_whose_first_statement_has_waited_for_an_open_entry_survives_a_failover()
     {
         await using var cluster = await ScenarioCluster.StartAsync(_ => WithGroups(0));
         var held = cluster.Network.Hold(letter => letter.Raft is AppendEntriesAccepted);

@@ -81,7 +81,7 @@ public sealed class ResumptionTests
         cluster.Network.Drop(letter => letter is { From: 1, To: 0 });
         var commit = isCommitting ? transaction.CommitAsync(_limit, default) : null;
 
-        var requests = cluster.Network.Hold(letter => letter is { From: 1, Message: TransactionRequest } && lateMs > 0);
+        var requests = cluster.Network.Hold(letter => letter is { From: 1, Message: LockRequest } && lateMs > 0);
         await FailOverAsync(cluster);
         await Task.Delay(TimeSpan.FromMilliseconds(lateMs), cluster.Time);
         requests.Release();
@@ -92,43 +92,17 @@ public sealed class ResumptionTests
         (await ValuesAsync(cluster)).Should().Equal(0, 1, 2);
     }
 
-    [ScenarioTheory]
-    [InlineData(1, 2)]
-    [InlineData(2, 1)]
-    public async Task Successive_holders_of_the_write_lock_are_resumed_in_their_order(int readerNode, int writerNode)
-    {
-        await using var cluster = await StartAsync();
-        using var reader = cluster[readerNode].Transactions.Open(_immediate, out _)!;
-        (await reader.BeginAsync(_limit, default)).Should().BeNull();
-        await RunAsync(reader, "SELECT n FROM t");
-        await Task.Delay(TimeSpan.FromMilliseconds(10), cluster.Time);
-
-        // The leader releases the lock, but the reader's node never hears of it.
-        cluster.Network.Drop(letter => (letter.From, letter.To) == (0, readerNode));
-        var commit = reader.CommitAsync(_limit, default);
-        using var writer = cluster[writerNode].Transactions.Open(_immediate, out _)!;
-        (await writer.BeginAsync(_limit, default)).Should().BeNull();
-        await RunAsync(writer, Increment);
-        await FailOverAsync(cluster);
-
-        (await writer.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
-        (await commit).Should().BeOfType<WriteResult.Done>();
-        (await ValuesAsync(cluster)).Should().Equal(1);
-    }
-
     [Scenario]
-    public async Task The_new_leader_waits_for_a_large_transaction_that_smaller_messages_overtake()
+    public async Task The_new_leader_waits_for_a_request_that_the_announcement_overtakes()
     {
         await using var cluster = await StartAsync();
         using var transaction = await BeginAsync(cluster, _immediate, "INSERT INTO t VALUES (1) RETURNING rowid");
-        await RunAsync(transaction, $"SELECT length('{new string('x', 100_000)}')");
         var waiting = cluster[2].WriteAsync("a", [ScenarioCluster.Sql("INSERT INTO t VALUES (2)")], false, null, default);
 
-        var bulky = cluster.Network.Hold(letter => letter is { From: 1, Message.IsBulky: true });
+        var late = cluster.Network.Hold(letter => letter.Message is LockRequest { IsResumption: true });
         await FailOverAsync(cluster);
         await Task.Delay(TimeSpan.FromMilliseconds(200), cluster.Time);
-        bulky.Count.Should().BePositive();
-        bulky.Release();
+        late.Release();
 
         (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
         (await waiting).Should().BeOfType<WriteResult.Done>();
@@ -168,32 +142,15 @@ public sealed class ResumptionTests
         (await ValuesAsync(cluster)).Should().Equal(2);
     }
 
-    [Scenario]
-    public async Task A_statement_whose_answer_is_lost_with_the_leader_is_executed_once()
-    {
-        await using var cluster = await StartAsync();
-        using var transaction = await BeginAsync(cluster, _immediate with { Mode = TransactionMode.Concurrent }, Increment);
-        using var replies = cluster.Network.Hold(letter => letter is { From: 0, Message: TransactionReply });
-        var running = RunAsync(transaction, Increment);
-        await cluster.UntilAsync(() => replies.Count > 0, "the leader has executed it");
-
-        await FailOverAsync(cluster);
-        replies.Release();
-
-        await running;
-        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.Done>();
-        (await ValuesAsync(cluster)).Should().Equal(2);
-    }
-
     [ScenarioTheory]
-    [InlineData("write", "was written before")]
+    [InlineData("write", "was written in the meantime")]
     [InlineData("restore", "dropped or replaced")]
     [InlineData("recreate", "dropped")]
     public async Task It_is_lost_if_the_data_has_changed_before_it_arrives(string change, string reason)
     {
         await using var cluster = await StartAsync();
         using var transaction = await BeginAsync(cluster, _immediate, $"{Increment} RETURNING n");
-        using (cluster.Network.Drop(letter => letter.Message is TransactionRequest))
+        using (cluster.Network.Drop(letter => letter.Message is LockRequest))
         {
             await cluster.ElectAsync(2);
             await (
@@ -273,12 +230,10 @@ public sealed class ResumptionTests
         using var transaction = await BeginAsync(cluster, _immediate, Increment);
         using var deaf = cluster.Network.Drop(letter => letter.To == 1);
 
-        // Only the leader executes this statement, so the node returns the lock, and waits for the answer.
-        var running = transaction.RunAsync(ScenarioCluster.Sql("SELECT count(*) FROM sqlite_schema"), _limit, default);
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(2.3), cluster.Time);
 
-        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(1), cluster.Time);
         deaf.Remove();
-        (await running).IsOver.Should().BeTrue();
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.NotDone>();
     }
 
     [Scenario]
@@ -324,7 +279,7 @@ public sealed class ResumptionTests
         cluster.Network.CutOff(1);
         holder.Dispose();
 
-        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.9), cluster.Time);
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(2.4), cluster.Time);
         cluster.Network.Heal();
         await Task.WhenAll(statements);
         concurrent.ForEach(transaction => transaction.Dispose());
@@ -335,13 +290,13 @@ public sealed class ResumptionTests
     [InlineData(false)]
     public async Task A_silent_node_delays_others_only_once_and_loses_only_the_transaction_with_the_lock(bool canSend)
     {
-        await using var cluster = await StartWithDefaultLimitsAsync();
+        await using var cluster = await TenantCluster.StartAsync(ScenarioCluster.Options with { Raft = new(), Transactions = new() });
         using var holder = await BeginAsync(cluster, _immediate, Increment);
         var waiting = await QueueIncrementsAsync(cluster, 5);
 
         using (cluster.Network.Drop(letter => letter.To == 1 || (letter.From == 1 && !canSend)))
         {
-            await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.9), cluster.Time);
+            await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(2.4), cluster.Time);
             await Task.Delay(TimeSpan.FromSeconds(0.3), cluster.Time);
             await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(0.1), cluster.Time);
         }

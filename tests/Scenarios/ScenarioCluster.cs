@@ -43,7 +43,7 @@ internal sealed class ScenarioCluster : SimulatedCluster
             Writes = new() { ResendInterval = TimeSpan.FromMilliseconds(100) },
 
             // Transactions survive while a test holds messages back.
-            Transactions = new() { OriginSilenceMax = TimeSpan.FromMinutes(1) },
+            Transactions = new() { LockSilence = TimeSpan.FromMinutes(1) },
 
             // Most tests should have no internal log entries.
             Maintenance = new() { VerifyInterval = TimeSpan.Zero },

@@ -193,49 +193,6 @@ public sealed class TokenTests
         transaction.Loss!.Detail.Should().Contain("requires a token");
     }
 
-    [Scenario]
-    public async Task Token_cannot_open_all_transactions_of_the_leader()
-    {
-        await using var cluster = await ScenarioCluster.StartAsync(_ =>
-            ScenarioCluster.Options with
-            {
-                Transactions = ScenarioCluster.Options.Transactions with
-                {
-                    CountMax = 4,
-                    Idle = TimeSpan.FromMinutes(10),
-                    Timeout = TimeSpan.FromMinutes(10),
-                },
-            }
-        );
-
-        // Transactions on the same database would wait for each other.
-        foreach (var database in (string[])["a", "b", "c"])
-        {
-            var create = new WriteCommand { Operation = new CreateDatabaseOperation(database, false) };
-            (await cluster[0].Writes.WriteAsync(create, ScenarioCluster.Options.RequestTimeout, null, CancellationToken.None))
-                .Should()
-                .BeOfType<WriteResult.Done>();
-        }
-
-        await MakeFirstAsync(cluster);
-        await MakeAsync(cluster, "greedy", 1);
-        await MakeAsync(cluster, "other", 2);
-        await cluster.UntilAsync(
-            () => Enumerable.Range(0, 3).All(n => cluster[n].Tokens.Current?.All.Count == 3),
-            "all nodes know the tokens"
-        );
-
-        // One on each node, so that only the leader's limit applies.
-        using var first = await BeginAsync(cluster[0], "greedy", TransactionMode.Immediate, "a");
-        using var second = await BeginAsync(cluster[1], "greedy", TransactionMode.Immediate, "b");
-        using var third = Open(cluster[2], "greedy", TransactionMode.Immediate, "c");
-        var refusal = await third.BeginAsync(ScenarioCluster.Options.RequestTimeout, CancellationToken.None);
-
-        refusal.Should().BeOfType<Failure>().Which.Code.Should().Be(FailureCode.Overloaded);
-        refusal!.Detail.Should().StartWith("The leader has reached its limit");
-        using var other = await BeginAsync(cluster[2], "other", TransactionMode.Immediate, "c");
-    }
-
     private static readonly TimeSpan _lifetime = TimeSpan.FromHours(1);
 
     private static async Task<Transaction> BeginAsync(ClusterNode node, string token, TransactionMode mode, string database = "main")

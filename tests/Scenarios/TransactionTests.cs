@@ -256,10 +256,10 @@ public sealed class TransactionTests
         await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = limits });
         List<Transaction> dead = [];
 
-        // More than a node has for either kind. The leader's limit is filled from two nodes.
+        // More than a node has for either kind.
         for (var i = 0; i < 80; i++)
         {
-            dead.Add(await BeginAsync(cluster[mode == "ReadOnly" ? 1 : 1 + (i % 2)], Enum.Parse<TransactionMode>(mode)));
+            dead.Add(await BeginAsync(cluster[1], Enum.Parse<TransactionMode>(mode)));
             await RunAsync(dead[^1], "SELECT count(*) FROM w");
             await Task.Delay(TimeSpan.FromSeconds(0.05), cluster.Time);
         }
@@ -365,7 +365,7 @@ public sealed class TransactionTests
         await using var cluster = await ScenarioCluster.StartAsync(_ =>
             PatientOptions with
             {
-                Transactions = PatientOptions.Transactions with { OriginSilenceMax = TimeSpan.FromMilliseconds(600) },
+                Transactions = PatientOptions.Transactions with { LockSilence = TimeSpan.FromMilliseconds(600) },
             }
         );
         Done(
@@ -405,11 +405,11 @@ public sealed class TransactionTests
         {
             cluster.Network.Heal();
 
-            // Until the node hears from the leader again, it answers from the content at the grant of its delegated lock.
+            // Until the node hears from the leader again, it answers from the content at the grant of its lock.
             await cluster.SettleAsync();
             var failure = await FailAsync(open, "SELECT 1");
             failure.Code.Should().Be(FailureCode.TransactionLost);
-            failure.Detail.Should().Contain("Node 1");
+            failure.Detail.Should().Contain("did not respond");
         }
 
         await Task.WhenAll(beginnings);
@@ -437,7 +437,7 @@ public sealed class TransactionTests
         await using var cluster = await ScenarioCluster.StartAsync(_ =>
             PatientOptions with
             {
-                Transactions = PatientOptions.Transactions with { OriginSilenceMax = TimeSpan.FromMilliseconds(100) },
+                Transactions = PatientOptions.Transactions with { LockSilence = TimeSpan.FromMilliseconds(100) },
             }
         );
         using var open = await BeginAsync(cluster[1], TransactionMode.Immediate);
@@ -583,7 +583,7 @@ public sealed class TransactionTests
             }
         );
         var transaction = await BeginAsync(cluster[1], TransactionMode.Immediate);
-        var begin = cluster.Network.Sent.First(l => l.Message is TransactionRequest { Start: not null });
+        var begin = cluster.Network.Sent.First(l => l.Message is LockRequest { Action: LockAction.Acquire });
         if (isCommitted)
         {
             await RunAsync(transaction, "INSERT INTO w(token) VALUES ('once')");
@@ -605,13 +605,13 @@ public sealed class TransactionTests
                 Transactions = ScenarioCluster.Options.Transactions with { Idle = 2 * _limit },
             }
         );
-        var held = cluster.Network.Hold(l => l.Message is TransactionRequest { Start: not null });
+        var held = cluster.Network.Hold(l => l.Message is LockRequest { Action: LockAction.Acquire });
         using var cancellation = new CancellationTokenSource();
         var begin = cluster[1].Transactions.Open(new() { Mode = TransactionMode.Immediate }, out _)!.BeginAsync(_limit, cancellation.Token);
         await cluster.UntilAsync(() => held.Count > 0, "the begin is on its way");
         cancellation.Cancel();
         await FluentActions.Awaiting(() => begin).Should().ThrowAsync<OperationCanceledException>();
-        await cluster.UntilAsync(() => cluster.Network.Delivered.Any(l => l.Message is TransactionRequest), "the rollback has arrived");
+        await cluster.UntilAsync(() => cluster.Network.Delivered.Any(l => l.Message is LockRequest), "the rollback has arrived");
         cluster.Network.Inject(held.Matched[0]);
         Done(await cluster.InsertAsync(1, "next").WaitAsync(_limit, cluster.Time));
         await cluster.CheckAsync();
@@ -621,7 +621,7 @@ public sealed class TransactionTests
     public async Task Transactions_tolerate_lost_and_duplicate_messages()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        cluster.Network.Duplicate(m => m.Message is TransactionRequest or TransactionReply);
+        cluster.Network.Duplicate(m => m.Message is LockRequest or LockReply);
         using (var doubled = await BeginAsync(cluster[1], TransactionMode.Immediate))
         {
             await RunAsync(doubled, "INSERT INTO w(token) VALUES ('once')");
@@ -630,42 +630,12 @@ public sealed class TransactionTests
 
         cluster.Network.Heal();
         var chance = new Random(9);
-        cluster.Network.Drop(m => m.Message is TransactionRequest or TransactionReply && chance.Next(2) == 0);
+        cluster.Network.Drop(m => m.Message is LockRequest or LockReply && chance.Next(2) == 0);
         using var lossy = await BeginAsync(cluster[2], TransactionMode.Immediate);
         await RunAsync(lossy, "INSERT INTO w(token) VALUES ('as well')");
         Done(await lossy.CommitAsync(_limit, default));
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("as well", "once");
         await cluster.CheckAsync();
-    }
-
-    [Scenario]
-    public async Task The_commit_of_a_transaction_that_only_read_can_be_repeated()
-    {
-        await using var cluster = await ScenarioCluster.StartAsync();
-        using var reader = await BeginAsync(cluster[1], TransactionMode.Immediate);
-        await RunAsync(reader, "SELECT count(*) FROM w");
-        var answers = cluster.Network.Drop(m => m.Message is WriteDuplicate or WriteRefused);
-        var commit = reader.CommitAsync(_limit, default);
-        await cluster.UntilAsync(() => answers.Count > 0, "the answer was lost");
-        answers.Remove();
-        Done(await commit);
-    }
-
-    [Scenario]
-    public async Task A_rolled_back_batch_does_not_affect_a_transaction_that_only_read()
-    {
-        await using var cluster = await ScenarioCluster.StartAsync();
-        var create = new WriteCommand { Operation = new CreateDatabaseOperation("other", false) };
-        Done(await cluster[0].Writes.WriteAsync(create, _limit, null, default));
-        Done(await cluster.InsertAsync(0, "first", k: 1));
-        using var reader = await BeginAsync(cluster[0], TransactionMode.Immediate, "other");
-        var gate = await BatchTests.Gate.CloseAsync(cluster);
-        var commit = reader.CommitAsync(_limit, default);
-        var culprit = cluster.WriteAsync(0, "second", "INSERT OR ROLLBACK INTO w(token, k) VALUES (?, 1)");
-        await gate.PassOneAsync();
-        gate.Open();
-        Failed(await culprit).Code.Should().Be(FailureCode.Constraint);
-        Done(await commit);
     }
 
     [Scenario]

@@ -238,10 +238,12 @@ internal sealed class Nemesis
         }
     }
 
-    /// <summary>Delivers a late copy of a forwarded write or its answer, which nodes repeat only if a message takes long.</summary>
+    /// <summary>
+    /// Delivers a late copy of a forwarded write, a lock request or an answer, which nodes repeat only if a message takes long.
+    /// </summary>
     private void RepeatSometimes(Letter letter)
     {
-        if (letter.Message is ForwardedWrite or WriteRefused or WriteDuplicate or TransactionReply && Random.Next(5) == 0)
+        if (letter.Message is ForwardedWrite or WriteRefused or WriteDuplicate or LockRequest or LockReply && Random.Next(5) == 0)
         {
             _cluster.Loop.Schedule(_cluster.Loop.Draw(TimeSpan.FromMilliseconds(Random.Pick(5, 50, 1000))), () =>
             {

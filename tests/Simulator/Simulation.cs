@@ -62,6 +62,7 @@ internal sealed class Simulation
             new WriteLockWorkload(cluster),
             new RowidWorkload(cluster, databases[0]),
             new GroupWorkload(cluster, databases[2]),
+            new TakeOverWorkload(cluster, databases[1]),
         ];
         _workloads = [_probe = new(cluster), _chain = new(cluster), .. Random.Shuffled(all).Take(Random.Next(3, 11))];
     }
@@ -829,6 +830,15 @@ internal sealed class Simulation
             "the transaction has ended",
             _recoveryMax
         );
+
+        // This comes before the trial that fills a disk, which would leave no majority with room.
+        if (_cluster.Settings.Replication is { Transactions.CountMax: >= 10, Writes.PendingWritesMax: >= 10 })
+        {
+            Announce("Clients resume their transactions on other nodes.");
+            var name = $"taken{_cluster.NextNumber()}";
+            await InterruptAsync(new TakeOverWorkload(_cluster, name) { IsTrial = true }, name);
+        }
+
         for (var count = 0; count < 2; count++)
         {
             var interrupted = new InterruptedTransaction(_cluster, () => Leader);
@@ -909,11 +919,8 @@ internal sealed class Simulation
     private async Task CauseFaultsAsync(double pauseFactor = 1)
     {
         // Other faults mostly cause an election too, which ends the transactions and transfers before they have to repeat a message.
-        // A rollback is not repeated, so its loss would rightly keep the lock until the transaction's idle limit.
         var percent = Random.Pick(0, 10, 40);
-        using var losses = _cluster.Network.Drop(letter =>
-            letter is { Raft: null, Message: not TransactionRequest { Number: int.MaxValue } } && Random.Next(100) < percent
-        );
+        using var losses = _cluster.Network.Drop(letter => letter.Raft is null && Random.Next(100) < percent);
         for (var count = Random.Next(1, 10); count > 0; count--)
         {
             await _cluster.PauseAsync(pauseFactor * Random.Pick(0.05, 0.5, 2));
@@ -1070,7 +1077,8 @@ internal sealed class Simulation
     /// </summary>
     private async Task WithoutPauseAsync(Task writes, string what)
     {
-        var end = _cluster.Loop.Now + _nemesis.FindAftereffects() + _pauseMax;
+        var forSilentHolder = _cluster.Settings.Replication.Transactions.LockSilence - SimulationSettings.ShortLockSilence;
+        var end = _cluster.Loop.Now + _nemesis.FindAftereffects() + _pauseMax + forSilentHolder;
         bool IsLate() => _cluster.Loop.Now > end && _cluster.Loop.Now > _cluster.HeldUntil + _pauseMax;
         await _cluster.UntilAsync(() => writes.IsCompleted || IsLate(), what, _recoveryMax);
         await WithinAsync(writes, what, TimeSpan.Zero);

@@ -7,6 +7,9 @@ namespace DistDb.Tests.Simulator;
 /// <summary>The cluster of a seed. Each limit is often tiny, so that the code for large loads runs with a few clients.</summary>
 internal sealed record SimulationSettings
 {
+    /// <summary>Most seeds take a lock away sooner than by default, so that this pause cannot hide other ones.</summary>
+    public static TimeSpan ShortLockSilence { get; } = TimeSpan.FromMilliseconds(500);
+
     /// <summary>The voters that form the cluster.</summary>
     public required int VoterCount { get; init; }
 
@@ -59,6 +62,7 @@ internal sealed record SimulationSettings
                 Transactions = new()
                 {
                     Idle = TimeSpan.FromSeconds(random.Pick(1, 5)),
+                    LockSilence = random.Next(4) == 0 ? new TransactionLimits().LockSilence : ShortLockSilence,
                     CountMax = random.Pick(2, 1000, 1000),
                     Lifetime = TimeSpan.FromSeconds(40),
                     GroupCommit = random.Next(6) == 0 ? TimeSpan.Zero : new TransactionLimits().GroupCommit,

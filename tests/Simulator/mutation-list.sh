@@ -19,7 +19,6 @@ mutate alarm-allows-writes - Replication/Writes/Authority.cs '?? CheckAlarm(data
 mutate mark-is-trouble - Replication/Integrity/FileHealth.cs ': !CanRead ? 2' ': !(BUG ? CanServe : CanRead) ? 2'
 mutate template-not-confirmed 3 Replication/Transfers/DatabaseBackups.cs 'failure ??= await sources' 'if (!BUG) @'
 mutate move-not-confirmed - Replication/Transfers/DatabaseMoves.cs 'await confirming ?? await writing' 'BUG ? await writing : @'
-mutate snapshot-reads-not-checked 36 Database/Writes/DatabaseWriter.cs 'transaction.IsBasisLocal ? _version : 0' 'BUG || @'
 
 # Broken promises of members, disks, readiness and retries.
 mutate founder-does-not-listen - Replication/Members/FormationWatch.cs '&& !cluster.HasNewSecret' '@ && !BUG'
@@ -47,64 +46,59 @@ mutate lease-pauses-in-sleep 4 $lease 'runtime.Uptime < grant' '(BUG ? runtime.T
 # Broken rules of numbered ids.
 mutate outdated-number-executed 2 Database/Writes/IdempotencyStore.cs 'number > last ? null' '(BUG && number < last) || @'
 
-# Broken rules of the delegated lock.
+# Broken rules of the journal and the commit.
 transactions=Replication/Transactions
-mutate lock-delegated-on-entry 1 $transactions/LeaderTransactions.cs 'waiting.Request!.Statement is null' \
-  '(@ && !(BUG && waiting.Request.RequestsLock))'
-mutate delegated-lock-not-exclusive 3 $transactions/LeaderTransactions.cs '|| request.RequestsLock' '|| (request.RequestsLock && !BUG)'
-mutate lost-lock-commits 3 $transactions/LeaderTransactions.cs 'Expire(transaction, timeout);' \
-  'if (BUG && transaction.Stage is Delegated) queue.ReleaseLock(transaction); else @'
-mutate returned-work-dropped 2 $transactions/LeaderTransactions.cs 'TakeBack(transaction, request.Delegated)' \
-  'TakeBack(transaction, BUG ? null : request.Delegated)'
-mutate lock-holder-behind 0 $transactions/DelegatedLocks.cs 'start, grant, point' \
-  'start, BUG ? grant with { Position = new(databases.PositionOf(start.Database)) } : grant, point'
-mutate lock-holder-ahead 3 $transactions/DelegatedLocks.cs 'databases.PositionOf(database) == call.Lock.Position.Value' '(BUG || @)'
-mutate lock-holder-has-own-seed 1 $transactions/DelegatedLock.cs 'start, grant.Context' \
-  'start, BUG ? grant.Context with { Seed = 0 } : grant.Context'
-mutate delegated-work-not-compared 3 Database/Writes/TransactionSteps.cs '!seen.Matches(' '(!BUG || transaction.IsResumed) && @'
+writer=Database/Writes/DatabaseWriter.cs
+batches=Replication/Writes/BatchExecutor.cs
+mutate results-not-compared 0 Database/Writes/TransactionSteps.cs 'step.Digest is { } seen' '!BUG && @'
+mutate commit-ignores-its-batch - $batches ': batch.Succeeded.Count == 0 && ' ': (BUG || batch.Succeeded.Count == 0) && '
+mutate commit-ignores-position 3 $batches 'databases.PositionOf(name) <= commit.Position' '(BUG || @)'
+mutate effect-not-checked 2 $batches 'Expected = journal.Effect' 'Expected = BUG ? null : journal.Effect'
+mutate transaction-outlives-restore 5 $transactions/TransactionRunner.cs 'return !hasSeenContent' \
+  'return BUG && !isOvertaken || !hasSeenContent'
+mutate transaction-time-goes-back - Database/Writes/TransactionSteps.cs '!transaction.IsPinned && ' '!BUG && @'
 
-# Broken rules of resumed transactions.
-mutate transaction-not-resumed 1 $transactions/Transaction.cs '_history = new(start, first, owner.Time);' 'if (!BUG) @'
-mutate resumed-holder-waits 1 $transactions/LeaderTransactions.cs 'isFirst: true' 'isFirst: !BUG'
-mutate resumed-work-not-compared 4 Database/Writes/TransactionSteps.cs '!seen.Matches(' '!(BUG && transaction.IsResumed) && @'
-mutate resumed-with-new-seed 2 $transactions/LeaderTransactions.cs 'resumption?.Point.Context ?? new(' \
-  '(BUG ? null : resumption)?.Point.Context ?? new('
-mutate resumed-without-last-statement 1 $transactions/TransactionHistory.cs '[.. _seen]' '[.. _seen.SkipLast(BUG ? 1 : 0)]'
-mutate resumption-not-awaited 4 $transactions/ResumptionWait.cs 'return _awaited.Count > 0' '@ && !BUG'
-mutate commit-not-resumed 4 $transactions/Transaction.cs '|| _place is not OnLeader current' '|| (BUG && _stage is not Open) @'
-mutate resumed-commit-keeps-lock - $transactions/Transaction.cs ' || leader.Resumed is not null' '@ && !BUG'
-mutate resumed-after-restore 4 $transactions/TransactionExecutor.cs '&& databases.MayBeReplacedAfter(' '&& !BUG @'
-mutate resumed-time-goes-back - $transactions/LeaderTransactions.cs 'resumption?.Point.Context.TimeMs ?? 0' 'BUG ? 0 : @'
-mutate resumed-with-new-age 4 $transactions/LeaderTransactions.cs 'resumption?.AgeMs ?? 0' 'BUG ? 0 : @'
-mutate stop-does-not-drain 2 $transactions/TransactionRegistry.cs 'open => !open.IsIdle' '@ && !BUG'
+# Broken rules of the write lock.
+mutate lock-holder-behind 0 $transactions/Transaction.cs 'var (granted, timeMs) = wanted.Grant!;' \
+  '@ granted = BUG ? new(databases.PositionOf(options.Database)) : granted;'
+mutate lock-holder-ahead 0 $transactions/TransactionRunner.cs 'isOvertaken: journal.IsPinned && ' '@!BUG && '
+mutate overtaken-holder-commits 0 $batches 'isOvertaken: journal.IsPinned' '@ && !BUG'
+mutate lock-not-exclusive 0 Replication/Writes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
+mutate silent-holder-keeps-lock 5 $transactions/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
+mutate hanging-node-keeps-lock 55 Replication/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
+mutate unknown-lock-not-released - $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
+mutate awaited-holder-has-no-limit 1 $transactions/Transaction.cs '_held.Lock is { IsAwaited: true }' '!BUG && @'
+mutate stop-does-not-drain 0 $transactions/TransactionRegistry.cs 'open => !open.IsIdle' '@ && !BUG'
+
+# Broken rules for a new leader.
+mutate lock-not-resumed 0 $transactions/NodeLocks.cs 'one.GrantedIn != _leader?.Term' '@ && !(BUG && one.Grant is not null)'
+mutate resumed-holder-waits 0 $transactions/LockTable.cs 'request.Action == LockAction.Resume ||' '!BUG && @'
+mutate resumption-not-awaited 0 $transactions/ResumptionWait.cs 'return _awaited.Count > 0' '@ && !BUG'
+mutate old-leader-not-awaited 0 $transactions/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ' && (BUG || !leadership.LeadsByTransfer)'
+
+# Broken rules for a client that resumes its transaction on another node.
+mutate claim-waits-in-line 0 $transactions/LockTable.cs 'claim is not null' '@ && !BUG'
+mutate claim-at-any-position - $transactions/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
+mutate claim-ignores-predecessor 3 $transactions/LockTable.cs 'databases.LastTransactionOf(' 'BUG || @'
+mutate database-not-reserved 8 $transactions/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
+mutate resumed-with-new-seed 0 $transactions/Transaction.cs 'options.Resumes?.Context ??' '(BUG ? null : options.Resumes?.Context) ??'
 
 # Broken rules of groups.
-writer=Database/Writes/DatabaseWriter.cs
-mutate group-after-other-write - Replication/Writes/BatchExecutor.cs 'batch.Succeeded.Count == 0 && databases.PositionOf' 'BUG || @'
-mutate member-without-predecessor 4 Replication/Writes/BatchExecutor.cs ': batch.Succeeded.LastOrDefault()' \
-  ': BUG || batch.Succeeded.LastOrDefault()'
-mutate rollback-does-not-wait 7 $transactions/Transaction.cs 'return _passed is { Settled: var settled }' '@ && !BUG'
-mutate reader-does-not-wait 7 $transactions/Transaction.cs 'return AwaitPredecessorsAsync(settled, commit.Limit, cancellationToken);' \
-  'if (BUG) return Task.FromResult<WriteResult>(new WriteResult.Done(default, [])); @'
-mutate error-from-lost-row 0 $transactions/DelegatedLocks.cs 'delegated.Passed is not null || ' '!BUG && @'
-mutate group-outlives-suspension 4 $writer 'withPredecessors: isOnGroup' '@ && !BUG'
-mutate violation-in-group 4 $writer '_connection.HasForeignKeyViolation || ' '!BUG && @'
-mutate member-gets-later-time 1 Replication/Writes/BatchExecutor.cs 'timeMs ?? clock.Next' '(BUG ? null : timeMs) ?? clock.Next'
-mutate used-key-precedes 11 $writer '_writes.IsUsed(key)' '!BUG && @'
-mutate group-is-split 29 Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' '!BUG && @'
-mutate group-waits-for-idle 4 $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '((BUG ? 50 : 1) * @)'
-mutate heir-not-named 7 $transactions/CommitGroup.cs 'first.Position.Value, _holder)' 'first.Position.Value, BUG ? null : _holder)'
-mutate heir-before-group 4 Replication/Writes/WriteQueue.cs '(other.FollowsGroup || (!one.FollowsGroup && ' \
-  '(!BUG && other.FollowsGroup || (!(BUG ? other : one).FollowsGroup && '
-mutate old-leader-not-awaited 7 $transactions/ResumptionWait.cs ' && !leadership.LeadsByTransfer' ' && (BUG || !leadership.LeadsByTransfer)'
-
-# Broken rules for what a lock holder sees on other connections.
-mutate read-ignores-group 7 $transactions/CommitGroup.cs 'owner.Add(this);' 'if (!BUG) @'
-mutate lock-given-on-entry 16 $transactions/LeaderTransactions.cs 'AnswerExecuted(transaction, outcome, entry);' \
-  'AnswerExecuted(transaction, outcome, BUG && request.Statement is null ? null : entry);' \
-  'waiting.Request!.Statement is null' '(BUG ? waiting.Request!.RequestsLock || waiting.Request.Resumption is not null : @)'
-mutate overtaken-holder-commits - $transactions/TransactionExecutor.cs '&& HasLostLock(start, point)' '&& !BUG @'
-mutate overtaken-heir-commits 27 $transactions/Transaction.cs 'isSettled && last <= (entry ?? granted)' 'BUG || @'
+mutate member-without-predecessor 3 $batches '? batch.Succeeded is' '? BUG || batch.Succeeded is'
+mutate rollback-does-not-wait 0 $transactions/Transaction.cs 'return _predecessorSettled is { } settled' '@ && !BUG'
+mutate reader-does-not-wait 0 $transactions/Transaction.cs 'return await AwaitPredecessorsAsync(settled, limit, cancellationToken);' \
+  'if (BUG) return new WriteResult.Done(default, []); @'
+mutate error-from-lost-row 5 $transactions/Transaction.cs 'is { Failure: null } inGroup)' \
+  'is var inGroup && (inGroup.Failure is null || BUG))' 'return Keep(inGroup);' 'return Keep(inGroup with { IsOver = false });'
+mutate group-outlives-suspension 0 $writer 'withPredecessors: isOnGroup' '@ && !BUG'
+mutate violation-in-group 0 $writer '_connection.HasForeignKeyViolation || ' '!BUG && @'
+mutate used-key-precedes 4 $writer '_writes.IsUsed(key)' '!BUG && @'
+mutate group-is-split 0 Replication/Writes/WriteQueue.cs 'next.IsSuccessor || ' '!BUG && @'
+mutate group-waits-for-idle 0 $transactions/CommitGroup.cs '(2 * owner.PassingTime)' '((BUG ? 50 : 1) * @)'
+mutate open-member-loses-lock 0 $transactions/CommitGroup.cs 'keepsLock = _open is not null' '@ && !BUG'
+mutate open-member-not-compared 3 Database/Writes/TransactionJournal.cs 'MustCompare |= _steps.Count > 0' \
+  '@ && !(BUG && Predecessor is not null)'
+mutate read-ignores-group 0 $transactions/CommitGroup.cs 'owner.OnPassedOn(this);' 'if (!BUG) @'
 
 # Broken rules where two features meet.
 mutate stale-rowid 1 Database/Writes/TransactionJournal.cs '_ownsRowid |= _rowid is not null' \

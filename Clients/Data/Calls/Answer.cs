@@ -2,6 +2,11 @@ using DistDb.Data.Core;
 
 namespace DistDb.Data.Calls;
 
+/// <summary>What a client needs to take its transaction to another node, apart from its calls (ADR 61).</summary>
+/// <param name="Ticket">A signed text that only nodes understand.</param>
+/// <param name="Digest">A digest of all results of the transaction so far.</param>
+internal sealed record ResumePoint(string Ticket, ulong Digest);
+
 /// <summary>A node's response to a <see cref="Call"/> that has succeeded.</summary>
 /// <param name="Results">One for each statement.</param>
 /// <param name="Index">The log index that it reflects.</param>
@@ -20,6 +25,9 @@ internal sealed record Answer(IReadOnlyList<StatementResult> Results, long Index
 
     /// <summary>The id of the transaction that the call has begun, or null.</summary>
     public string? Transaction { get; init; }
+
+    /// <summary>Null unless its transaction is open, is <see cref="CallOptions.Resumable"/>, and can still be resumed.</summary>
+    public ResumePoint? Point { get; init; }
 
     /// <summary>The address to which the provider has sent the call. Nodes do not set it.</summary>
     public Uri? Server { get; set; }

@@ -53,6 +53,9 @@ internal enum CallOptions : byte
 
     /// <summary>With <see cref="Strong"/>: the node may rely on its lease.</summary>
     Leased = 32,
+
+    /// <summary>The responses in the transaction that it begins should have a <see cref="ResumePoint"/>.</summary>
+    Resumable = 64,
 }
 
 /// <summary>
@@ -86,7 +89,9 @@ internal sealed record Call(CallKind Kind, IReadOnlyList<CallStatement> Statemen
     /// <summary>How long that transaction may last, in milliseconds; 0 for the node's limit.</summary>
     public int DurationMs { get; init; }
 
-    /// <summary>The id of the transaction that it continues or ends, or null.</summary>
+    /// <summary>
+    /// The id of the transaction that it continues or ends, the ticket of the one that it resumes when it begins, or null.
+    /// </summary>
     public string? Transaction { get; init; }
 
     /// <summary>The signed name of the node that has forwarded it to the transaction's node; null from a client.</summary>

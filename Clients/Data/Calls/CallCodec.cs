@@ -14,7 +14,8 @@ internal static class CallCodec
         | CallOptions.WithoutForeignKeys
         | CallOptions.Schema
         | CallOptions.LocksAtFirstWrite
-        | CallOptions.Leased;
+        | CallOptions.Leased
+        | CallOptions.Resumable;
 
     /// <summary>Writes a call.</summary>
     public static void Write(WireWriter writer, Call call)
@@ -109,6 +110,8 @@ internal static class CallCodec
                 WriteRows(writer, result.Rows);
             }
         }
+
+        WritePoint(writer, answer.Point);
     }
 
     /// <summary>Reads an answer.</summary>
@@ -129,6 +132,7 @@ internal static class CallCodec
             }
         }
 
+        var point = ReadPoint(ref reader);
         RequireEnd(ref reader);
         return hasMoreRows && results is not [{ Columns: not null }]
             ? throw Malformed("beginning of rows")
@@ -138,6 +142,7 @@ internal static class CallCodec
                 Leader = leader < 0 ? null : leader,
                 IsTentative = isTentative,
                 HasMoreRows = hasMoreRows,
+                Point = point,
                 Transaction = transaction,
                 Counters = counters,
             };
@@ -156,6 +161,7 @@ internal static class CallCodec
         writer.WriteOptionalText(error.TransactionState);
         writer.WriteOptionalText(error.Transaction);
         writer.WriteOptionalText(error.Address);
+        WritePoint(writer, error.Point);
     }
 
     /// <summary>Reads an error.</summary>
@@ -171,10 +177,23 @@ internal static class CallCodec
             TransactionState = reader.ReadOptionalText(),
             Transaction = reader.ReadOptionalText(),
             Address = reader.ReadOptionalText(),
+            Point = ReadPoint(ref reader),
         };
         RequireEnd(ref reader);
         return error;
     }
+
+    /// <summary>It is the last part of its message, and takes no byte if it is null. So clients that do not know it never get it.</summary>
+    private static void WritePoint(WireWriter writer, ResumePoint? point)
+    {
+        if (point is not null)
+        {
+            writer.WriteText(point.Ticket);
+            writer.WriteFixed64(point.Digest);
+        }
+    }
+
+    private static ResumePoint? ReadPoint(ref WireReader reader) => reader.AtEnd ? null : new(reader.ReadText(), reader.ReadFixed64());
 
     private static void WriteStatement(WireWriter writer, CallStatement statement)
     {

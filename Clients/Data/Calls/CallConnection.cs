@@ -50,6 +50,9 @@ internal sealed class CallConnection : IFrameReceiver
     /// <summary>Whether its node is a read replica, which never gets a lease.</summary>
     public bool IsReadReplica { get; init; }
 
+    /// <summary>Whether its node knows <see cref="CallOptions.Resumable"/>. One of version 0.6 would reject such a call.</summary>
+    public bool Resumes { get; init; }
+
     /// <summary>The id of its node's cluster; null if the handshake did not contain it.</summary>
     public required string? ClusterId { get; init; }
 
@@ -57,8 +60,12 @@ internal sealed class CallConnection : IFrameReceiver
     public bool AcceptsCalls => !_isClosing;
 
     /// <summary>Opens a connection. It lasts until it is lost, or either side closes it.</summary>
+    /// <param name="http">Opens its socket.</param>
+    /// <param name="server">The node.</param>
+    /// <param name="limits">When it is given up.</param>
+    /// <param name="ended">Called when it has ended.</param>
     /// <exception cref="NodeFailure">The node did not respond, or has rejected the connection.</exception>
-    public static async Task<CallConnection> OpenAsync(NodeHttp http, Uri server, ConnectionLimits limits)
+    public static async Task<CallConnection> OpenAsync(NodeHttp http, Uri server, ConnectionLimits limits, Action? ended = null)
     {
         var (stream, response) = await http.OpenWebSocketAsync(server, limits.SilenceMax).ConfigureAwait(false);
         if (
@@ -75,9 +82,10 @@ internal sealed class CallConnection : IFrameReceiver
             Node = node,
             SqliteVersion = sqlite,
             IsReadReplica = Header(Frame.ReadReplicaHeader) is not null,
+            Resumes = Header(Frame.ResumesHeader) is not null,
             ClusterId = NodeHttp.ClusterIdOf(response),
         };
-        connection.Start(connection.ReadAsync);
+        connection.Start(() => connection.ReadAsync(ended));
         return connection;
 
         string? Header(string name) => response.Headers.TryGetValues(name, out var values) ? values.First() : null;
@@ -88,7 +96,7 @@ internal sealed class CallConnection : IFrameReceiver
     {
         cancellation.ThrowIfCancellationRequested();
         var message = new WireWriter();
-        CallCodec.Write(message, call);
+        CallCodec.Write(message, Resumes ? call : call with { Options = call.Options & ~CallOptions.Resumable });
         if (Add() is not { } pending)
         {
             return null;
@@ -261,7 +269,7 @@ internal sealed class CallConnection : IFrameReceiver
         }
     }
 
-    private async Task ReadAsync()
+    private async Task ReadAsync(Action? ended)
     {
         Exception? cause = null;
         try
@@ -290,6 +298,8 @@ internal sealed class CallConnection : IFrameReceiver
         {
             call.Lose(NodeFailure.Unreachable(_server, reason, mayBeDone: true, cause));
         }
+
+        ended?.Invoke();
     }
 
     private sealed class SocketCall(CallConnection connection, uint number) : PendingCall(TaskCreationOptions.None), IThreadPoolWorkItem

@@ -30,4 +30,7 @@ internal sealed record CallError(string Code, int Status, string Detail)
 
     /// <summary>The id of the transaction that the call has begun, or null.</summary>
     public string? Transaction { get; init; }
+
+    /// <inheritdoc cref="Answer.Point"/>
+    public ResumePoint? Point { get; init; }
 }

@@ -65,6 +65,9 @@ internal readonly ref struct Frame(FrameKind kind, uint call, ReadOnlySpan<byte>
     /// <summary>The header with which the handshake's response says that the node is a read replica.</summary>
     public const string ReadReplicaHeader = "X-DistDb-Read-Replica";
 
+    /// <summary>The header with which the handshake's response says that the node knows <see cref="CallOptions.Resumable"/>.</summary>
+    public const string ResumesHeader = "X-DistDb-Resumes";
+
     /// <summary>The header of the handshake's response that has the node's version of SQLite.</summary>
     public const string SqliteHeader = "X-DistDb-Sqlite";
 

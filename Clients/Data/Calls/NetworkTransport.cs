@@ -11,6 +11,9 @@ internal sealed class NetworkTransport(NodeHttp http, ConnectionLimits limits) :
     private readonly ConcurrentDictionary<Uri, Task<CallConnection>> _connections = [];
     private readonly object _lock = new();
 
+    /// <summary>Raised with the address of a node when an open connection to it has ended. Handlers must not block.</summary>
+    public event Action<Uri>? ConnectionLost;
+
     /// <inheritdoc/>
     public Task<Answer> CallAsync(Uri server, Call call, CancellationToken cancellation) =>
         (Find(server) is { IsCompletedSuccessfully: true } open ? open.Result.TryCallAsync(call, cancellation) : null)
@@ -27,7 +30,9 @@ internal sealed class NetworkTransport(NodeHttp http, ConnectionLimits limits) :
             {
                 // The connection outlives this caller, and must not keep its span or other objects of its execution context.
                 using var flow = ExecutionContext.SuppressFlow();
-                _connections[server] = connection = Blocking.RunInBackground(() => CallConnection.OpenAsync(http, server, limits));
+                _connections[server] = connection = Blocking.RunInBackground(() =>
+                    CallConnection.OpenAsync(http, server, limits, () => ConnectionLost?.Invoke(server))
+                );
             }
         }
 

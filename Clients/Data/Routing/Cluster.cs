@@ -506,7 +506,8 @@ internal sealed class Cluster
             request,
             async (server, left, limit) =>
             {
-                if (Members.Concern(call))
+                // The provider's own reads return no data, and a member may be waiting for one of them.
+                if (call.Statements != _nothing && Members.Concern(call))
                 {
                     await Members.WaitAsync(this, call.Database, limit).ConfigureAwait(false);
                 }

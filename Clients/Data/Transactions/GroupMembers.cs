@@ -4,45 +4,28 @@ using DistDb.Data.Core;
 
 namespace DistDb.Data;
 
-/// <summary>A transaction that has got the write lock from a group, ahead of the commits before it (ADR 56).</summary>
-internal sealed class GroupMember(Cluster cluster, string database, Uri server, string transaction)
-{
-    /// <summary>Reaches its node with its token.</summary>
-    public Cluster Cluster => cluster;
-
-    public string Database => database;
-
-    /// <summary>Its node.</summary>
-    public Uri Server => server;
-
-    /// <summary>Its id on that node.</summary>
-    public string Transaction => transaction;
-
-    /// <summary>Why a read of this process may have missed the commits before it, so that it must not commit; or null.</summary>
-    public NodeFailure? Failure { get; set; }
-}
-
 /// <summary>
 /// Makes the strong and leased reads of a process see the commits before each of its lock holders (ADR 58). Only the node of a group knows
 /// of its commits, but the application's next read may go to any node. So the read first has that node send them. Thread safe.
 /// </summary>
 internal sealed class GroupMembers
 {
-    private ImmutableList<GroupMember> _members = [];
+    private ImmutableList<TransactionChannel> _members = [];
 
     /// <summary>The members of all connections of the application, whichever addresses and tokens they use.</summary>
     public static GroupMembers OfProcess { get; } = new();
 
     /// <summary>Makes reads wait for the commits before a transaction. This must happen before the application gets the lock.</summary>
-    public void Add(GroupMember member) => ImmutableInterlocked.Update(ref _members, all => all.Add(member));
+    public void Add(TransactionChannel member) => ImmutableInterlocked.Update(ref _members, all => all.Add(member));
 
     /// <summary>The commits before a transaction have a result, or it has ended.</summary>
-    public void Remove(GroupMember member) => ImmutableInterlocked.Update(ref _members, all => all.Remove(member));
+    public void Remove(TransactionChannel member) => ImmutableInterlocked.Update(ref _members, all => all.Remove(member));
 
-    /// <summary>Whether a call may have to <see cref="WaitAsync"/> first. An immediate transaction need not.</summary>
+    /// <summary>Whether a call may have to <see cref="WaitAsync"/> first. An immediate or resumed transaction need not.</summary>
     public bool Concern(Call call) =>
         !Volatile.Read(ref _members).IsEmpty
         && call.Has(CallOptions.Strong)
+        && call.Transaction is null
         && call is { Kind: CallKind.Query or CallKind.Run } or { Kind: CallKind.Begin, Mode: not TransactionMode.Immediate };
 
     /// <summary>Waits until every node shows the commits before the current members of a database.</summary>
@@ -59,16 +42,18 @@ internal sealed class GroupMembers
                 continue;
             }
 
+            var place = member.Place;
             try
             {
-                var flush = new Call(CallKind.Continue, []) { Transaction = member.Transaction, Options = CallOptions.Strong };
-                await member.Cluster.TryAsync(member.Server, flush, cancellation).ConfigureAwait(false);
+                var flush = new Call(CallKind.Continue, []) { Transaction = place.Id, Options = CallOptions.Strong };
+                await member.Cluster.TryAsync(place.Server, flush, cancellation).ConfigureAwait(false);
             }
             catch (NodeFailure e) when (e.Code != ErrorCodes.Overloaded)
             {
-                // The transaction has probably ended with its node, and must not take the reads of all other threads with it. In case it
-                // is still open, it fails instead of the read, because it could write what the application has computed from old rows.
-                member.Failure = e;
+                // A member is resumed only after the commits before it. If it cannot be, it must not take the reads of all other threads
+                // with it. It fails instead of the read, because it could write what the application has computed from old rows.
+                var isResumed = TransactionChannel.IsLossOfNode(e) && await member.TryLeaveAsync(place, cancellation).ConfigureAwait(false);
+                member.MissedCommits = isResumed ? member.MissedCommits : e;
             }
 
             Remove(member);

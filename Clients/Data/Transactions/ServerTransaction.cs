@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using DistDb.Data.Calls;
 using DistDb.Data.Core;
 using DistDb.Data.Threading;
@@ -6,13 +5,12 @@ using DistDb.Data.Threading;
 namespace DistDb.Data;
 
 /// <summary>
-/// A session's open transaction. It begins with its first statement, whose node manages it. Its statements are never repeated: after a lost
-/// response, it is rolled back, and all further statements fail.
+/// A session's open transaction. It begins with its first statement, whose node runs it. If that node fails and no other
+/// one can resume the transaction (<see cref="TransactionChannel"/>), it is lost, and all further statements fail.
 /// </summary>
 /// <param name="session">Has the counters and the settings.</param>
 /// <param name="route">The database and its nodes.</param>
 /// <param name="options">Its mode, and whether foreign keys are enforced.</param>
-[SuppressMessage("Design", "CA1001", Justification = "Each end of the transaction disposes its KeepAlive.")]
 internal sealed class ServerTransaction(Session session, Route route, DistDbTransactionOptions options)
 {
     /// <summary>
@@ -23,23 +21,19 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     /// <summary>A tenth of what a node accepts in one request, so that long scripts also stay below its size limit.</summary>
     private const int RequestStatementsMax = 1000;
 
-    /// <summary>Timeout for a rollback. If it expires, the node rolls back the idle transaction later.</summary>
-    private static readonly TimeSpan _rollbackTimeout = TimeSpan.FromSeconds(2);
-
     private DistDbTransactionOptions _options = options;
 
-    // Its node and its id there; null until its first statement.
-    private (Uri Server, string Id)? _place;
+    // Null until its first statement.
+    private TransactionChannel? _channel;
     private TimeSpan _statementsTime;
     private bool _mayHaveWritten;
 
-    // Null unless it has got the write lock ahead of other transactions' commits (ADR 56).
-    private GroupMember? _member;
+    // Whether it has got the write lock ahead of other transactions' commits (ADR 61).
+    private bool _isMember;
     private DistDbException? _loss;
-    private KeepAlive? _keepAlive;
 
     /// <summary>Whether a node has it.</summary>
-    public bool HasBegun => _place is not null;
+    public bool HasBegun => _channel is not null;
 
     /// <summary>Whether it takes the write lock when it begins.</summary>
     public bool IsImmediate => _options.Mode == DistDbTransactionMode.Immediate;
@@ -60,7 +54,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     )
     {
         var first = statements[0];
-        if (_place is null && _options.LocksAtFirstWrite && !first.IsRead)
+        if (_channel is null && _options.LocksAtFirstWrite && !first.IsRead)
         {
             _options = _options with { Mode = DistDbTransactionMode.Immediate };
         }
@@ -81,7 +75,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
 
         // An error discards the results before it. So a statement that may need the master begins a request, and a savepoint has its own.
         // A schema statement shares the request of an earlier one only at the master, because the earlier one may need no master.
-        var mayShareSchemaChanges = _place is null || (_options.Schema && first.MayChangeSchema);
+        var mayShareSchemaChanges = _channel is null || (_options.Schema && first.MayChangeSchema);
         var following = statements
             .Take(first is { Control: null, ReadsTotalChanges: false } ? 1..RequestStatementsMax : 0..0)
             .TakeWhile(next => session.Sql.MayFollow(next) && (mayShareSchemaChanges || !next.MayChangeSchema));
@@ -94,12 +88,12 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     /// <exception cref="DistDbException">The commit failed. Only after a violated foreign key does the transaction continue.</exception>
     public async Task CommitAsync(TimeSpan timeout, CancellationToken cancellation)
     {
-        if (_place is not var (server, id))
+        if (_channel is not { } channel)
         {
             return;
         }
 
-        if (_member?.Failure is { } unsettled)
+        if (channel.MissedCommits is { } unsettled)
         {
             await AbandonAsync(
                     $"A read on another connection may have missed the commits before the transaction: {unsettled.Message}",
@@ -112,9 +106,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         timeout += timeout == Timeout.InfiniteTimeSpan ? TimeSpan.Zero : CommitTimeFactor * _statementsTime;
         try
         {
-            var counters = await new TransactionCommit(route, server, id, _mayHaveWritten, timeout)
-                .RunAsync(session.Counters, cancellation)
-                .ConfigureAwait(false);
+            var counters = await channel.RunAsync(SendCommitAsync, timeout, cancellation).ConfigureAwait(false);
 
             // The rows of a concurrent transaction may have got other ids than at first.
             session.Record(counters ?? (IsImmediate ? null : session.Counters with { LastInsertRowid = null }));
@@ -127,12 +119,19 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             Lose(e);
             throw;
         }
+
+        Task<SessionCounters?> SendCommitAsync()
+        {
+            // It sends no more statements, so later reads cannot mislead it.
+            LeaveMembers();
+            return new TransactionCommit(route, channel, _mayHaveWritten, IsImmediate, timeout).RunAsync(session.Counters, cancellation);
+        }
     }
 
     /// <summary>
     /// Rolls it back, unless it is lost. This never fails, even if the transaction has seen rows of its group that were then lost: callers
     /// roll back while they handle another error, and libraries forget a transaction only if that succeeds. Only a commit confirms what
-    /// the transaction has read (ADR 56).
+    /// the transaction has read (ADR 61).
     /// </summary>
     public Task RollbackAsync(CancellationToken cancellation) => _loss is null ? SendRollbackAsync(cancellation) : Task.CompletedTask;
 
@@ -143,7 +142,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     public async Task RestartAsync(CancellationToken cancellation)
     {
         await SendRollbackAsync(cancellation).ConfigureAwait(false);
-        _place = null;
+        _channel = null;
     }
 
     /// <summary>The error for a later statement of a transaction that <see cref="IsLost"/>.</summary>
@@ -163,14 +162,15 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         try
         {
             var answer = await (
-                _place is { } place
-                    ? ContinueAsync(place, statements, timeout, cancellation)
+                _channel is { } channel
+                    ? ContinueAsync(channel, statements, timeout, cancellation)
                     : BeginAsync(statements, timeout, cancellation)
             ).ConfigureAwait(false);
             session.RecordAnswer(answer);
-            if (answer.IsTentative && _member is null && _place is var (server, id))
+            if (answer.IsTentative && !_isMember)
             {
-                route.Cluster.Members.Add(_member = new(route.Cluster, route.Database, server, id));
+                _isMember = true;
+                route.Cluster.Members.Add(_channel!);
             }
 
             return answer.Results;
@@ -188,7 +188,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     }
 
     private async Task<Answer> ContinueAsync(
-        (Uri Server, string Id) place,
+        TransactionChannel channel,
         IReadOnlyList<BoundStatement> statements,
         TimeSpan timeout,
         CancellationToken cancellation
@@ -196,7 +196,6 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     {
         var step = new Call(CallKind.Continue, [.. statements.Select(statement => statement.ForCall())])
         {
-            Transaction = place.Id,
             Counters = session.CountersFor(statements is [var first, ..] ? first : null),
             TimeoutMs = Cluster.ToTimeoutMs(timeout == Timeout.InfiniteTimeSpan ? null : timeout),
         };
@@ -205,11 +204,11 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         {
             try
             {
-                return await route.Cluster.TryAsync(place.Server, step, limit.Token).ConfigureAwait(false);
+                return await channel.RunAsync(() => channel.SendAsync(step, limit.Token), timeout, limit.Token).ConfigureAwait(false);
             }
             catch (NodeFailure e) when (NeedsMaster(e))
             {
-                return await SendToMasterAsync(e, step, limit.Token).ConfigureAwait(false);
+                return await SendToMasterAsync(e, step with { Transaction = channel.Place.Id }, limit.Token).ConfigureAwait(false);
             }
         }
         catch (NodeFailure e) when (e.Code is not (DistDbException.Unreachable or ErrorCodes.Moving or ErrorCodes.Moved))
@@ -224,13 +223,13 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         }
         catch (Exception e) when (e is NodeFailure or OperationCanceledException)
         {
-            // The node may have executed the statements. Do not retry; without a commit they have no effect.
+            // The node may have executed the statements. Without a commit they have no effect.
             var why =
                 e is NodeFailure { Code: ErrorCodes.Moving or ErrorCodes.Moved }
                     ? $"The database \"{route.Database}\" is being moved to another cluster."
-                : e is NodeFailure ? e.Message
+                : e is NodeFailure ? channel.Explain(e.Message)
                 : cancellation.IsCancellationRequested ? "A command was cancelled."
-                : $"{place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
+                : $"{channel.Place.Server.GetLeftPart(UriPartial.Authority)} did not respond in time.";
             await AbandonAsync(why, e).ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
             throw _loss!;
@@ -266,7 +265,8 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
     /// <summary>Begins the transaction with its first statements. If they change the schema, it begins at the master.</summary>
     private async Task<Answer> BeginAsync(IReadOnlyList<BoundStatement> statements, TimeSpan timeout, CancellationToken cancellation)
     {
-        // The others read on the leader, which has all entries. So does a concurrent one, unless its token may only read.
+        // The write lock comes with all earlier entries. A node in this process cannot fail alone, and no other is the master.
+        var isResumable = route.Cluster.FindLocalId is null && !_options.Schema;
         var minIndex = IsImmediate ? 0 : route.Cluster.Index;
         var call = new Call(CallKind.Begin, [.. statements.Select(statement => statement.ForCall())])
         {
@@ -282,6 +282,7 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
                 (_options.ForeignKeys ? default : CallOptions.WithoutForeignKeys)
                 | (_options.Schema ? CallOptions.Schema : default)
                 | (_options is { LocksAtFirstWrite: true, Mode: DistDbTransactionMode.Deferred } ? CallOptions.LocksAtFirstWrite : default)
+                | (isResumable ? CallOptions.Resumable : default)
                 | _options.ReadOptions,
             DurationMs = _options.Duration is { } duration ? Cluster.ToTimeoutMs(duration) : 0,
             MinIndex = minIndex,
@@ -291,12 +292,12 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         {
             // Safe to repeat: if the response is lost, the node rolls back the idle transaction.
             var answer = await route.SendAsync(call, timeout, cancellation, waitsForLock: true).ConfigureAwait(false);
-            Opened(answer.Server!, answer.Transaction!);
+            _channel = new(route.Cluster, call, new(answer.Server!, answer.Transaction!), answer.Point, timeout);
             return answer;
         }
         catch (DistDbException e) when (e.OpenTransaction is { } id)
         {
-            Opened(e.Server!, id);
+            _channel = new(route.Cluster, call, new(e.Server!, id), e.Failure!.Error!.Point, timeout);
             throw;
         }
         catch (DistDbException e) when (e is { Code: ErrorCodes.TooLarge or ErrorCodes.BadRequest, Statement: null })
@@ -325,12 +326,6 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
         }
     }
 
-    private void Opened(Uri server, string id)
-    {
-        _place = (server, id);
-        _keepAlive = new(route.Cluster, server, id);
-    }
-
     private void Lose(DistDbException reason)
     {
         _loss = reason;
@@ -350,37 +345,31 @@ internal sealed class ServerTransaction(Session session, Route route, DistDbTran
             cause
         )
         {
-            Server = _place?.Server,
+            Server = _channel?.Place.Server,
         };
         await SendRollbackAsync(CancellationToken.None).ConfigureAwait(false);
     }
 
     private void End()
     {
-        _keepAlive?.Dispose();
-        if (_member is not null)
+        _channel?.End();
+        LeaveMembers();
+    }
+
+    private void LeaveMembers()
+    {
+        if (_isMember)
         {
-            route.Cluster.Members.Remove(_member);
-            _member = null;
+            route.Cluster.Members.Remove(_channel!);
+            _isMember = false;
         }
     }
 
     private async Task SendRollbackAsync(CancellationToken cancellation)
     {
-        _keepAlive?.Dispose();
-        if (_place is not var (server, id))
-        {
-            return;
-        }
-
-        using var limit = new TimeLimit(_rollbackTimeout, cancellation);
         try
         {
-            await route.Cluster.TryAsync(server, new(CallKind.Rollback, []) { Transaction = id }, limit.Token).ConfigureAwait(false);
-        }
-        catch (Exception e) when (e is NodeFailure || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
-        {
-            // If the rollback does not reach the node, the transaction expires there.
+            await (_channel?.RollBackAsync(cancellation) ?? Task.CompletedTask).ConfigureAwait(false);
         }
         finally
         {

@@ -7,19 +7,24 @@ namespace DistDb.Data;
 /// <summary>
 /// Commits a transaction, and finds out the result if there is no response. The commit has an idempotency key, which the cluster accepts
 /// for only one write. So if another write with this key is rejected, the transaction was committed; if it succeeds, the transaction can
-/// never be committed (ADR 20).
+/// never be committed (ADR 20). If its node has failed, the transaction is first resumed on another one, and committed with the same key.
 /// </summary>
 /// <param name="route">The transaction's database and its nodes.</param>
-/// <param name="server">The transaction's node.</param>
-/// <param name="transaction">The transaction's id.</param>
+/// <param name="channel">The transaction. The caller is within its <see cref="TransactionChannel.RunAsync"/>.</param>
 /// <param name="mayHaveWritten">False if the transaction has only read.</param>
+/// <param name="isImmediate">Whether it has had the write lock from its beginning.</param>
 /// <param name="timeout">Time limit for the commit, and for each request that determines its result.</param>
-internal sealed class TransactionCommit(Route route, Uri server, string transaction, bool mayHaveWritten, TimeSpan timeout)
+internal sealed class TransactionCommit(Route route, TransactionChannel channel, bool mayHaveWritten, bool isImmediate, TimeSpan timeout)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
     private readonly NumberedId _id = route.Ids.Take();
     private SessionCounters? _committedCounters;
+
+    // Whether a node may have got the commit without answering it.
+    private bool _mayBeDone;
+
+    private Uri Server => channel.Place.Server;
 
     /// <param name="counters">The connection's counters.</param>
     /// <param name="cancellation">Cancels the wait.</param>
@@ -42,14 +47,26 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
 
     private async Task<SessionCounters?> CommitAsync(SessionCounters counters, CancellationToken cancellation)
     {
+        var first = channel.Place;
         if (await SendAsync(counters, cancellation).ConfigureAwait(false) is not { } failure)
         {
             return _committedCounters;
         }
 
+        if (!_mayBeDone && failure is NodeFailure)
+        {
+            throw Lost(failure);
+        }
+
         try
         {
             cancellation.ThrowIfCancellationRequested();
+            if (channel.Place != first)
+            {
+                // The resumed transaction may still have the lock, for which the next write would wait.
+                await channel.RollBackAsync(cancellation).ConfigureAwait(false);
+            }
+
             if (mayHaveWritten && await WasCommittedAsync(cancellation).ConfigureAwait(false))
             {
                 return null;
@@ -65,7 +82,7 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
                 e
             )
             {
-                Server = server,
+                Server = Server,
                 WriteId = _id.ToString(),
             };
         }
@@ -74,40 +91,50 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
     }
 
     /// <summary>Sends the commit to the transaction's node.</summary>
-    /// <returns>Null if the transaction was committed; otherwise the failure after which the result is unknown.</returns>
+    /// <returns>Null if the transaction was committed; otherwise the failure of its node, after which the result may be unknown.</returns>
     /// <exception cref="DistDbException">The transaction was not committed.</exception>
     private async Task<Exception?> SendAsync(SessionCounters counters, CancellationToken cancellation)
     {
-        var commit = new Call(CallKind.Commit, [])
-        {
-            Transaction = transaction,
-            Id = _id.ToString(),
-            Counters = counters,
-        };
+        var commit = new Call(CallKind.Commit, []) { Id = _id.ToString(), Counters = counters };
         using var limit = new TimeLimit(timeout, cancellation);
-        var mayBeDone = false;
+        var hasRepeated = false;
         try
         {
             while (true)
             {
                 try
                 {
-                    _committedCounters = (await route.Cluster.TryAsync(server, commit, limit.Token).ConfigureAwait(false)).Counters;
+                    var call = commit with { Transaction = channel.Place.Id };
+                    _committedCounters = (await route.Cluster.TryAsync(Server, call, limit.Token).ConfigureAwait(false)).Counters;
                     return null;
                 }
-                catch (NodeFailure e) when (mayBeDone || e.Code == ErrorCodes.NoSuchTransaction)
+                catch (NodeFailure e) when (e.MayHaveBeenExecuted && !hasRepeated)
+                {
+                    // Try once more, because only the connection may have failed. That must not delay a resumption.
+                    (_mayBeDone, hasRepeated) = (true, true);
+                    continue;
+                }
+                catch (NodeFailure e) when (TransactionChannel.IsLossOfNode(e))
                 {
                     // A restarted node has also forgotten the transactions that it committed.
+                    _mayBeDone |= e.MayHaveBeenExecuted || e.Code == ErrorCodes.NoSuchTransaction;
+                    if (!mayHaveWritten && !isImmediate)
+                    {
+                        // Its reads have seen one committed state, and there is nothing else to confirm.
+                        return null;
+                    }
+
+                    if (!await channel.TryResumeAsync(limit.Token).ConfigureAwait(false))
+                    {
+                        return e;
+                    }
+
+                    continue;
+                }
+                catch (NodeFailure e) when (_mayBeDone || e.Code is ErrorCodes.NoSuchTransaction or ErrorCodes.Moving or ErrorCodes.Moved)
+                {
+                    _mayBeDone |= e.Code == ErrorCodes.NoSuchTransaction;
                     return e;
-                }
-                catch (NodeFailure e) when (e.MayHaveBeenExecuted)
-                {
-                    // Try once more, because only the connection may have failed.
-                    mayBeDone = true;
-                }
-                catch (NodeFailure e) when (e.Code is DistDbException.Unreachable or ErrorCodes.Moving or ErrorCodes.Moved)
-                {
-                    throw Lost(e);
                 }
                 catch (NodeFailure e)
                 {
@@ -147,10 +174,10 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
     }
 
     private string Describe(Exception failure) =>
-        failure is NodeFailure { Code: DistDbException.Unreachable } ? failure.Message
+        failure is NodeFailure { Code: DistDbException.Unreachable } ? channel.Explain(failure.Message)
         : failure is NodeFailure { Code: ErrorCodes.Moving or ErrorCodes.Moved }
             ? $"The database \"{route.Database}\" is being moved to another cluster."
-        : $"{server.GetLeftPart(UriPartial.Authority)} did not confirm the commit.";
+        : $"{Server.GetLeftPart(UriPartial.Authority)} did not confirm the commit.";
 
     private DistDbException Lost(Exception failure) =>
         new(
@@ -161,6 +188,6 @@ internal sealed class TransactionCommit(Route route, Uri server, string transact
             failure
         )
         {
-            Server = server,
+            Server = Server,
         };
 }

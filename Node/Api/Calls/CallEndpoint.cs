@@ -65,6 +65,7 @@ internal sealed class CallEndpoint(
 
         context.Response.Headers[AnswerHeaders.Node] = topology.Self.Value.ToString(CultureInfo.InvariantCulture);
         context.Response.Headers[Frame.SqliteHeader] = local.SqliteVersion;
+        context.Response.Headers[Frame.ResumesHeader] = "true";
         if (topology.IsReadReplica(topology.Self))
         {
             context.Response.Headers[Frame.ReadReplicaHeader] = "true";

@@ -58,6 +58,7 @@ internal static class CallRequests
         )
         {
             WaitsForGroup = call is { Kind: CallKind.Continue, Statements: [] } && call.Has(CallOptions.Strong),
+            Ticket = call.Kind == CallKind.Begin ? call.Transaction : null,
             Begin =
                 call.Kind == CallKind.Begin
                     ? new()
@@ -66,6 +67,7 @@ internal static class CallRequests
                         Mode = call.Mode,
                         Duration = call.DurationMs > 0 ? TimeSpan.FromMilliseconds(call.DurationMs) : null,
                         KeepsAlive = true,
+                        WantsTickets = call.Has(CallOptions.Resumable),
                         LocksAtFirstWrite = call.Has(CallOptions.LocksAtFirstWrite),
                         IsStrong = call.Has(CallOptions.Strong),
                         MayUseLease = call.Has(CallOptions.Leased),

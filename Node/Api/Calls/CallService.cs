@@ -287,6 +287,7 @@ internal sealed partial class CallService(
                 {
                     Counters = outcome.Counters,
                     TransactionState = outcome.State,
+                    Point = outcome.Point,
                     Transaction = begun,
                 }
             )
@@ -296,6 +297,7 @@ internal sealed partial class CallService(
                     Counters = outcome.Counters,
                     Transaction = begun,
                     IsTentative = outcome.IsTentative,
+                    Point = outcome.Point,
                 },
                 running,
                 output

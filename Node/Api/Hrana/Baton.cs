@@ -7,7 +7,7 @@ using DistDb.Node.Raft;
 namespace DistDb.Node.Api.Hrana;
 
 /// <summary>
-/// The state of a stream between two requests, which its client keeps. Any node can continue the stream from it at any time (ADR 18). It is
+/// The state of a stream between two requests, which its client keeps. Any node can continue the stream from it at any time (ADR 45). It is
 /// signed for one database and one token.
 /// <code>
 /// 0   transaction: 1 byte
@@ -42,7 +42,7 @@ internal sealed record Baton(SessionState Transaction, SessionSettings Settings,
     /// <summary>The creation of the database that the stream has used; null if it has found none yet.</summary>
     public long? AsOf { get; init; }
 
-    /// <summary>Whether the stream's last transaction has seen rows of its group that may not be committed (ADR 56).</summary>
+    /// <summary>Whether the stream's last transaction has seen rows of its group that may not be committed (ADR 61).</summary>
     public bool IsTentative { get; init; }
 
     /// <summary>Whether one of the stream's stored texts may begin or end a transaction.</summary>

@@ -808,7 +808,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private async ValueTask<Failure?> FindRefusalAsync(StatementShape statement, HranaRequest request)
     {
         // These clients open a new stream for each call, and a load balancer sends it to any node. So a baton cannot make them read their
-        // own writes. Writes and immediate transactions need no wait, because they run on the leader.
+        // own writes. Writes need no wait, because they run on the leader. Immediate transactions catch up when they get the lock.
         var readsHere = statement.Control is { } control
             ? control is { Verb: TransactionVerb.Begin or TransactionVerb.Savepoint, Mode: not TransactionMode.Immediate }
             : statement is { IsOfSession: false, IsRead: true };

@@ -1,3 +1,4 @@
+using DistDb.Data.Calls;
 using DistDb.Data.Core;
 using DistDb.Master;
 using DistDb.Node.Api.Pipeline;
@@ -21,6 +22,9 @@ internal sealed record TransactionOutcome(string State, Failure? Failure = null)
 
     /// <inheritdoc cref="Transaction.IsTentative"/>
     public bool IsTentative { get; init; }
+
+    /// <summary>What the client needs to resume the transaction on another node; null if it has not asked for that, or cannot.</summary>
+    public ResumePoint? Point { get; init; }
 
     /// <summary>The log index that the results reflect.</summary>
     public long Index { get; init; }
@@ -67,6 +71,7 @@ internal sealed class TransactionService(
     )
     {
         var options = OptionsOf(access, steps.Begin!);
+        options = steps.Ticket is { } ticket ? options with { Resumes = TicketSigner.Read(seal, ticket, options) } : options;
         if (options.NeedsMaster && !schema.IsOpenTo(options.Client!))
         {
             throw new RequestRejectedException(
@@ -155,10 +160,14 @@ internal sealed class TransactionService(
                     ?? await EndAsync(kept, steps, access, cancellation);
             }
 
+            var point = transaction.CreateTicket() is { } ticket
+                ? new ResumePoint(TicketSigner.Write(seal, ticket, transaction.Options), (ulong)transaction.Digest!.Value)
+                : null;
             return failed is null
                 ? new(StateOf(transaction))
                 {
                     Results = results,
+                    Point = point,
                     IsTentative = transaction.IsTentative,
                     Index = ((transaction.Stage as Committed)?.Index ?? position.AcknowledgedOf(transaction.Options.Database)).Value,
                     Counters = steps.Counters is null ? null : kept.Counters,
@@ -166,6 +175,7 @@ internal sealed class TransactionService(
                 : failed with
                 {
                     Failure = schema.Explain(failed.Failure!),
+                    Point = point,
                 };
         }
         finally

@@ -27,6 +27,9 @@ internal sealed record TransactionSteps(
     /// <summary>The options that the client has asked for if this request begins the transaction; otherwise null.</summary>
     public TransactionOptions? Begin { get; init; }
 
+    /// <summary>The signed ticket of the transaction that it resumes when it begins, or null.</summary>
+    public string? Ticket { get; init; }
+
     /// <summary>Whether it only shows that the client is alive.</summary>
     public bool IsKeepAlive => this is { Begin: null, Statements.Count: 0, EndsWithCommit: false, EndsWithRollback: false };
 

@@ -10,8 +10,6 @@ internal sealed unsafe class EntryRandom : IDisposable
 {
     private ulong* _state;
 
-    private ulong _seeded;
-
     /// <summary>Registers both functions on the connection. Dispose it only after the connection is closed.</summary>
     public EntryRandom(Sqlite3 sqlite, nint database)
     {
@@ -22,11 +20,8 @@ internal sealed unsafe class EntryRandom : IDisposable
         SqlFunction.Register(sqlite, database, "randomblob"u8, arguments: 1, SqlFunction.Flags, (nint)_state, RandomBlob);
     }
 
-    /// <summary>Whether a number was drawn since <see cref="Seed"/>.</summary>
-    public bool WasUsed => *_state != _seeded;
-
     /// <summary>Starts the sequence for one write, from the entry's seed and the write's position in the entry.</summary>
-    public void Seed(ulong seed, int ordinal) => *_state = _seeded = Mix(seed ^ Mix((ulong)ordinal + 1));
+    public void Seed(ulong seed, int ordinal) => *_state = Mix(seed ^ Mix((ulong)ordinal + 1));
 
     public void Dispose()
     {

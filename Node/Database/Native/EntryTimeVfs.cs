@@ -16,15 +16,11 @@ internal static unsafe class EntryTimeVfs
     [ThreadStatic]
     private static long _unixMs;
 
-    /// <summary>Whether a statement of the calling thread has read the clock since <see cref="SetClock"/>.</summary>
-    [field: ThreadStatic]
-    public static bool WasRead { get; private set; }
-
     /// <summary>
     /// Sets the clock of the calling thread, in milliseconds since 1970 UTC. Call it before executing statements. The clock belongs to the
     /// thread, because SQLite does not report which connection reads the clock, and a process may contain several replicas.
     /// </summary>
-    public static void SetClock(long unixMs) => (_unixMs, WasRead) = (unixMs, false);
+    public static void SetClock(long unixMs) => _unixMs = unixMs;
 
     /// <summary>Gives a VFS this clock.</summary>
     public static void Install(Sqlite3.Vfs* vfs)
@@ -36,7 +32,6 @@ internal static unsafe class EntryTimeVfs
     [UnmanagedCallersOnly]
     private static int CurrentTime(Sqlite3.Vfs* vfs, double* julianDays)
     {
-        WasRead = true;
         *julianDays = (_unixMs + UnixEpochJulianMs) / DayMs;
         return Sqlite3.Ok;
     }
@@ -44,7 +39,6 @@ internal static unsafe class EntryTimeVfs
     [UnmanagedCallersOnly]
     private static int CurrentTimeInt64(Sqlite3.Vfs* vfs, long* julianMs)
     {
-        WasRead = true;
         *julianMs = _unixMs + UnixEpochJulianMs;
         return Sqlite3.Ok;
     }

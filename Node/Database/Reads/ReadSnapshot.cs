@@ -59,7 +59,7 @@ internal sealed class ReadSnapshot : IDisposable
 
             if (TransactionSettings.IsChange(Pragma.Parse(statement.Sql)))
             {
-                // The setting affects later writes of this transaction, so the leader must execute it.
+                // The setting affects later writes of this transaction, so the writer must execute it.
                 return new ReadOutcome.NotARead(IsSchema: false, ReturnsRows: false);
             }
 

@@ -21,7 +21,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
 
     private readonly List<string> _writtenTables = [];
 
-    private readonly HashSet<string> _usedNames = [];
     private bool _preparing;
     private bool _schema;
     private bool _temporary;
@@ -81,9 +80,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     /// <summary>The tables whose rows the last compiled statement may change, also through triggers and foreign keys.</summary>
     public IReadOnlyList<string> WrittenTables => _writtenTables;
 
-    /// <summary>On a writer with extensions: the functions and tables that the last compiled statement uses, also indirectly.</summary>
-    public IReadOnlyCollection<string> UsedNames => _usedNames;
-
     /// <summary>Must be called before a statement is compiled.</summary>
     /// <param name="maySetPragma">See <see cref="StatementContext.MaySetPragma"/>.</param>
     public void BeginPrepare(bool maySetPragma)
@@ -94,7 +90,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         _schemaSummary = _rowSummary = null;
         _pragma = null;
         _writtenTables.Clear();
-        _usedNames.Clear();
         Refusal = null;
     }
 
@@ -182,11 +177,6 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         }
 
         _asked = true;
-        if (_preparing && forWrites && extensions != SqliteExtensions.None)
-        {
-            _usedNames.Add(Text(action == AuthorizerAction.Function ? second : first));
-        }
-
         if (_preparing && ChangedTableOf(action, first, second) is var changed && IsUndeclaredShadow(changed))
         {
             // The extension itself compiles its statements during execution.

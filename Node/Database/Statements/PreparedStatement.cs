@@ -39,9 +39,6 @@ internal sealed unsafe class PreparedStatement : IDisposable
     /// <summary>The tables whose rows it may change, also through triggers and foreign keys.</summary>
     public string[] WrittenTables { get; init; } = [];
 
-    /// <inheritdoc cref="Authorizer.UsedNames"/>
-    public string[] UsedNames { get; init; } = [];
-
     /// <summary>What the authorizer allows it.</summary>
     public StatementContext Context { get; init; }
 

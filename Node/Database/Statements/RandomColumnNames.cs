@@ -145,7 +145,7 @@ internal static partial class RandomColumnNames
     /// <summary>
     /// Whether a result may have such names. The regular ones need not be there: a query can select one table of a join in parentheses.
     /// </summary>
-    public static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
+    private static bool MayBeAmong(IEnumerable<string> columns) => columns.Any(column => FindHighNumber(column) is not null);
 
     /// <summary>The end of a name, such as <c>:80</c>, if that is a number beyond the regular ones; otherwise null.</summary>
     private static string? FindHighNumber(string column) =>

@@ -190,7 +190,6 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
             Context = authorizer.Context,
             IsForReplay = authorizer.IsReplaying,
             WrittenTables = [.. authorizer.WrittenTables.Distinct()],
-            UsedNames = [.. authorizer.UsedNames],
         };
         return true;
     }

@@ -11,9 +11,10 @@ namespace DistDb.Node.Database.Writes;
 /// The only connection that modifies a database file. It belongs to the database's lane, and is used by one thread at a time. For each log
 /// entry, the lane calls <see cref="Begin"/>, then <see cref="Execute"/> (on the leader) or <see cref="Replay"/> for each write, and
 /// finally <see cref="Commit"/> or <see cref="Rollback"/>.
-/// <para>The writer can also contain the uncommitted changes of one interactive transaction: between two entries, on top of a proposed
-/// entry, or on top of the earlier transactions of a commit group. Those changes are rolled back whenever the writer is needed for
-/// something else. The <see cref="WriterStage"/> records what is currently open. Only <see cref="Move"/> changes the stage, and
+/// <para>The writer can also contain the uncommitted changes of one interactive transaction: between two entries, on top of an entry
+/// that is about to commit it, or on top of the earlier transactions of a commit group. Those changes are rolled back whenever the writer
+/// is needed for something else. The <see cref="WriterStage"/> records what is currently open. Only <see cref="Move"/> changes the stage,
+/// and
 /// <see cref="CheckStage"/> compares it with SQLite's own state after every call that has run statements or changed the stage.</para>
 /// <para><see cref="StatementExecutor"/> decides what state a statement may leave behind in the connection. That class and the writer's
 /// other helpers have no locks of their own, so only the writer may use them.</para>
@@ -25,12 +26,6 @@ internal sealed class DatabaseWriter : IDisposable
 
     private const string FindUserObject =
         "SELECT name FROM sqlite_master WHERE ?1 NOT IN (substr(name, 1, 8), substr(tbl_name, 1, 8)) LIMIT 1";
-
-    /// <summary>A statement on top of an entry delays the entry's commit, so a slower one waits for that.</summary>
-    private static readonly TimeSpan _onEntryMax = TimeSpan.FromMilliseconds(50);
-
-    // Shared by all writers, so that a file that is opened again has a new version.
-    private static long _lastVersion;
 
     private readonly Connection _connection;
     private readonly ReplicaState _state;
@@ -47,13 +42,8 @@ internal sealed class DatabaseWriter : IDisposable
     private readonly TransactionSteps _steps;
     private readonly WriteExecutor _writes;
 
-    // The writes that the leader has executed in the open entry. They are repeated if an interactive statement rolls them back.
+    // The writes that the leader has executed in the open entry. They are repeated if the comparison of a commit rolls them back.
     private readonly List<LoggedWrite> _executed = [];
-
-    // Identify the content: the current one, that before the open entry, and the last one that was rolled back or may have been.
-    private long _version = Interlocked.Increment(ref _lastVersion);
-    private long _committedVersion;
-    private long _discardedVersion = Interlocked.Read(ref _lastVersion) - 1;
 
     private WriterStage _stage;
 
@@ -119,6 +109,9 @@ internal sealed class DatabaseWriter : IDisposable
     /// written to a virtual table. The caller must call <see cref="Rollback"/> and execute the entry again without that write.
     /// </summary>
     public bool TransactionLost => _stage == WriterStage.EntryLost;
+
+    /// <summary>The interactive transaction that the last write of the open or last entry has committed, or null.</summary>
+    public Guid? LastTransaction { get; private set; }
 
     /// <summary>Whether an entry is open.</summary>
     public bool HasEntry => !IsBetweenEntries && _stage != WriterStage.Closed;
@@ -215,7 +208,7 @@ internal sealed class DatabaseWriter : IDisposable
         }
 
         Move(WriterStage.Entry);
-        (_previousIndex, _entry, _committedVersion, NextMark) = (AppliedIndex, entry, _version, Mark);
+        (_previousIndex, _entry, NextMark, LastTransaction) = (AppliedIndex, entry, Mark, null);
         _changeLog.HasChanges = false;
         try
         {
@@ -247,10 +240,8 @@ internal sealed class DatabaseWriter : IDisposable
 
     /// <summary>Gives the open entry its position in the log, which the leader learns only after the execution.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    /// <exception cref="ReplayMismatchException">The entry had to be executed again, and had another effect.</exception>
     internal void Renumber(long index)
     {
-        Restore(index);
         RequireEntry();
         if (index != _entry.Index)
         {
@@ -286,7 +277,7 @@ internal sealed class DatabaseWriter : IDisposable
         if (outcome is WriteOutcome.Succeeded { Effect: var effect })
         {
             _executed.Add(new(command, effect));
-            NoteChange();
+            LastTransaction = command.Interactive?.Transaction;
         }
 
         EndWrite();
@@ -310,23 +301,12 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
         transaction.Protocol = _entry.Protocol;
-        if (transaction.HasUnchecked)
-        {
-            // It has held the write lock, so it is the entry's first write.
-            AcceptBasis(transaction);
-        }
-        else if (transaction.Version == _version || (!transaction.HasWritten && transaction.Version > _discardedVersion))
-        {
-            // Without writes, it takes effect at its last statement, unless what it saw then was never committed.
-            return null;
-        }
-
         var failure = RunSteps(rights, () =>
             MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : default
         ).Failure;
         try
         {
-            Restore(_entry.Index);
+            Restore();
             return failure;
         }
         catch (ReplayMismatchException)
@@ -372,7 +352,7 @@ internal sealed class DatabaseWriter : IDisposable
     {
         RequireEntry();
         var outcome = _writes.Replay(_entry, write, ordinal, collectRows, interruption);
-        NoteChange();
+        LastTransaction = write.Command.Interactive?.Transaction;
         EndWrite();
         interruption.ThrowIfCancellationRequested();
 
@@ -399,7 +379,6 @@ internal sealed class DatabaseWriter : IDisposable
         RequireEntry();
         var content = new ComputedContent(_connection);
         var report = content.Recompute();
-        NoteChange();
         if (content.HasStoredColumns())
         {
             // These changes were not captured.
@@ -419,7 +398,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public void Commit()
     {
-        Restore(_entry.Index);
         RequireEntry();
         if (_entry.Protocol >= ProtocolVersion.NoPendingRowsAfterCommit)
         {
@@ -477,7 +455,6 @@ internal sealed class DatabaseWriter : IDisposable
         Suspend();
         _transaction.Rollback();
         _executed.Clear();
-        (_discardedVersion, _version) = (_version == _committedVersion ? _discardedVersion : _version, _committedVersion);
         Move(WriterStage.Idle);
         Cluster?.EndEntry(isCommitted: false);
         _changeLog.Ended(isCommitted: false);
@@ -552,8 +529,8 @@ internal sealed class DatabaseWriter : IDisposable
     }
 
     /// <summary>
-    /// Executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. If
-    /// an entry is open, the statement sees its writes, and may be <see cref="StepOutcome.IsPostponed"/>.
+    /// Executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. No entry
+    /// may be open.
     /// </summary>
     /// <param name="transaction">The transaction. It is over if one of its earlier results has changed.</param>
     /// <param name="statement">A single statement other than BEGIN, COMMIT and ROLLBACK.</param>
@@ -562,17 +539,13 @@ internal sealed class DatabaseWriter : IDisposable
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Step(TransactionJournal transaction, Statement statement, WriteRights rights, TimeSpan limit) =>
         RunSteps(rights, () =>
-        {
-            var outcome = Resume(transaction, rights, limit)
-                ?? _steps.Step(transaction, statement, rights, HasEntry ? _onEntryMax : limit, HasEntry);
-            transaction.MustCommitAlone = _connection.HasForeignKeyViolation || _schema.HasWrittenVirtualTables;
-            return outcome;
-        });
+            NoteGroupRule(transaction, Resume(transaction, rights, limit) ?? _steps.Step(transaction, statement, rights, limit))
+        );
 
-    /// <summary>On the leader, executes the <see cref="TransactionJournal.Unchecked"/> statements of a transaction.</summary>
+    /// <summary>Makes the effects of a transaction present without a further statement, and compares its results if necessary.</summary>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
     public StepOutcome Check(TransactionJournal transaction, WriteRights rights, TimeSpan limit) =>
-        RunSteps(rights, () => Resume(transaction, rights, limit) ?? default);
+        RunSteps(rights, () => NoteGroupRule(transaction, Resume(transaction, rights, limit) ?? default));
 
     /// <summary>Returns the parameters and columns of a statement without executing it.</summary>
     /// <returns>The result is a <see cref="StatementDescription"/>.</returns>
@@ -680,7 +653,7 @@ internal sealed class DatabaseWriter : IDisposable
         {
             // Even compiling a statement can make SQLite roll back, if it lacks memory. The next one must not run in autocommit mode.
             outcome = run();
-            if (outcome.IsOver || outcome.IsPostponed || !_connection.InTransaction)
+            if (outcome.IsOver || !_connection.InTransaction)
             {
                 Suspend();
             }
@@ -689,38 +662,32 @@ internal sealed class DatabaseWriter : IDisposable
         }
     }
 
+    /// <summary>Notes whether a transaction whose effects are present may commit in a group, and returns the outcome.</summary>
+    private StepOutcome NoteGroupRule(TransactionJournal transaction, StepOutcome outcome)
+    {
+        transaction.MustCommitAlone = _connection.HasForeignKeyViolation || _schema.HasWrittenVirtualTables;
+        return outcome;
+    }
+
     /// <summary>Makes the effects of a transaction present. Returns null, or the outcome of its request if that is not possible.</summary>
     private StepOutcome? Resume(TransactionJournal transaction, WriteRights rights, TimeSpan limit)
     {
-        if (_present == transaction)
+        Require(IsBetweenEntries);
+        if (_present == transaction && !transaction.MustCompare)
         {
             return null;
         }
 
-        if (transaction.Predecessor is not null)
+        if (transaction.Predecessor is null)
         {
-            return KeepPredecessors(transaction, rights, limit)
-                ?? (MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : null);
+            Suspend();
+        }
+        else if (KeepPredecessors(transaction, rights, limit) is { } failed)
+        {
+            return failed;
         }
 
-        // This comes first, because it may roll back the entry.
-        Suspend();
-        if (_stage == WriterStage.EntryUndone)
-        {
-            return new() { IsPostponed = true };
-        }
-
-        if (!HasEntry)
-        {
-            AcceptBasis(transaction);
-        }
-
-        return MakePresent(transaction, rights, HasEntry ? _onEntryMax : limit) switch
-        {
-            null => null,
-            { Code: FailureCode.Timeout } when HasEntry => new() { IsPostponed = true },
-            var failure => new(null, failure, IsOver: true),
-        };
+        return MakePresent(transaction, rights, limit) is { } lost ? new(null, lost, IsOver: true) : null;
     }
 
     /// <summary>
@@ -730,7 +697,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// <returns>Null, or the outcome of the member's request if that is not possible.</returns>
     private StepOutcome? KeepPredecessors(TransactionJournal member, WriteRights rights, TimeSpan limit)
     {
-        Require(IsBetweenEntries);
         var predecessor = member.Predecessor!;
         if (_present?.Predecessor == predecessor)
         {
@@ -791,7 +757,10 @@ internal sealed class DatabaseWriter : IDisposable
             transaction
         );
         _statements.BeginTransaction(transaction.Rules.WithoutForeignKeys);
-        return _steps.Resume(transaction, _version, ContentTimeMs, rights, limit);
+        var isNewContent = transaction.MustCompare || HasEntry || AppliedIndex > transaction.Position;
+        var failure = isNewContent ? _steps.Compare(transaction, ContentTimeMs, rights, limit) : _steps.Repeat(transaction, rights);
+        transaction.Position = failure is null && !HasEntry ? Math.Max(transaction.Position, AppliedIndex) : transaction.Position;
+        return failure;
     }
 
     /// <summary>Takes the file's write lock again if SQLite has released it, which happens when it rolls back by itself.</summary>
@@ -821,22 +790,9 @@ internal sealed class DatabaseWriter : IDisposable
         CheckStage();
     }
 
-    /// <summary>
-    /// Notes whether nothing was written since the snapshot of a transaction's first reads. If they came from this file, they need no
-    /// comparison. Those from another node's file do, or a value that its disk has changed would be written to all nodes.
-    /// </summary>
-    private void AcceptBasis(TransactionJournal transaction)
-    {
-        if (transaction.Version == 0 && _executed.Count == 0 && AppliedIndex <= transaction.BasisIndex)
-        {
-            (transaction.BasisVersion, transaction.Version) = (_version, transaction.IsBasisLocal ? _version : 0);
-        }
-    }
-
     /// <summary>Removes an interactive transaction from the open entry. If one has rolled the entry back, executes it again.</summary>
-    /// <param name="index">The entry's index in that case.</param>
     /// <exception cref="ReplayMismatchException">The entry has another effect now. The caller rolls back.</exception>
-    private void Restore(long index)
+    private void Restore()
     {
         Suspend();
         if (_stage != WriterStage.EntryUndone)
@@ -844,19 +800,16 @@ internal sealed class DatabaseWriter : IDisposable
             return;
         }
 
-        var (writes, version, discardedVersion) = (_executed.ToArray(), _version, _discardedVersion);
+        var writes = _executed.ToArray();
         Rollback();
-        Begin(_entry with { Index = index });
+        Begin(_entry);
         foreach (var (ordinal, write) in writes.Index())
         {
             Replay(write, ordinal, collectRows: false);
         }
 
         _executed.AddRange(writes);
-        (_version, _discardedVersion) = (version, discardedVersion);
     }
-
-    private void NoteChange() => _version = Interlocked.Increment(ref _lastVersion);
 
     private static void RequireValid(EntryContext entry, long previousIndex)
     {

@@ -51,7 +51,6 @@ internal sealed class StatementExecutor(
     private readonly ClientSavepoints _savepoints = new(connection, changes);
     private readonly List<StatementSummary> _summaries = [];
 
-    private readonly HashSet<string> _usedNames = [];
     private ExecutionScope? _scope;
 
     /// <summary>Summarizes the statements of the last transaction, of which there must be at least one.</summary>
@@ -62,11 +61,6 @@ internal sealed class StatementExecutor(
 
     /// <summary>Whether those statements only read, delete or drop. Their triggers may do more.</summary>
     public bool OnlyDeletes { get; private set; }
-
-    /// <summary>
-    /// Whether the last step has used something besides the content: the clock, random numbers, or what only an unlogged read may see.
-    /// </summary>
-    public bool HasUsedEnvironment { get; private set; }
 
     /// <inheritdoc cref="StatementRunner.KeptBytesLeft"/>
     public long KeptBytesLeft => _runner.KeptBytesLeft;
@@ -88,7 +82,6 @@ internal sealed class StatementExecutor(
     public void BeginTransaction(bool withoutForeignKeys)
     {
         _summaries.Clear();
-        _usedNames.Clear();
         (OnlyReads, OnlyDeletes) = (true, true);
         if (withoutForeignKeys)
         {
@@ -119,18 +112,6 @@ internal sealed class StatementExecutor(
         connection.ResetForeignKeyViolations();
         return null;
     }
-
-    /// <summary>
-    /// Whether a statement of the last transaction has used an extension, also through a table, trigger, view or default.
-    /// </summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    public bool HasUsedExtension() =>
-        _usedNames.Any(name =>
-            connection
-                .ReadTexts("SELECT sql FROM main.sqlite_master WHERE type = 'table' AND name = ?1", name)
-                .Append(name)
-                .Any(options.Extensions.IsNamedIn)
-        );
 
     /// <summary>Resets the settings and savepoints of a transaction, whatever its outcome is.</summary>
     public void EndTransaction()
@@ -180,7 +161,6 @@ internal sealed class StatementExecutor(
             ReadUnlogged(run);
         }
 
-        HasUsedEnvironment = connection.HasUsedTimeOrRandom || connection.Authorizer.IsDescribing;
         return Finish(run);
     }
 
@@ -279,7 +259,6 @@ internal sealed class StatementExecutor(
         var freesSpace = !isRead && FreesSpace(prepared);
         (run.Prepared, run.Kind) = (prepared, isRead ? InteractiveStatementKind.Read : InteractiveStatementKind.Write);
         _summaries.Add(prepared.Summary);
-        _usedNames.UnionWith(prepared.UsedNames);
         OnlyReads &= isRead;
         OnlyDeletes &= isRead || freesSpace;
         var disk = DiskScope.Current;
@@ -543,7 +522,7 @@ internal sealed class StatementExecutor(
     /// SQLite keeps the last rowid of a failed statement. But one that has failed at a limit is not repeated, so it must not leave any.
     /// </summary>
     private SessionCounters? CountersAfter(RunningStatement run, Failure failure) =>
-        Counters is { } counters && !SeenResult.DependsOnData(failure)
+        Counters is { } counters && !JournalStep.DependsOnData(failure)
             ? counters with
             {
                 LastInsertRowid = run.Statement.Counters?.LastInsertRowid,

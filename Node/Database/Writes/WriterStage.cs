@@ -18,12 +18,11 @@ internal enum WriterStage
     /// <summary>The writes of an open log entry.</summary>
     Entry,
 
-    /// <summary>A proposed entry, and on top of it the effects of one interactive transaction.</summary>
+    /// <summary>An open entry, and on top of it the effects of a transaction whose results are being compared.</summary>
     TransactionOnEntry,
 
     /// <summary>
-    /// Nothing, because an interactive transaction has made SQLite roll back the entry below it. That entry may be in the log already, so
-    /// the writer executes it again before its commit.
+    /// Nothing, because that comparison has made SQLite roll back the entry below it. The writer executes the entry again at once.
     /// </summary>
     EntryUndone,
 

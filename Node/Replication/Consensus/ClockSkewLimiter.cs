@@ -7,7 +7,7 @@ namespace DistDb.Node.Replication.Consensus;
 /// <summary>
 /// The time of log entries: the median of the voters' clocks, so a single wrong clock has no effect, even the leader's. It never goes
 /// backwards. If the log is ahead of the median (clocks were set back, or a majority was wrong), its time runs at a tenth of the normal
-/// speed until the median has caught up. <see cref="Receive"/> is thread safe; <see cref="Next"/> must be called on one thread.
+/// speed until the median has caught up. Thread safe, except that <see cref="Next"/> must be called on one thread.
 /// </summary>
 internal sealed class ClockSkewLimiter
 {
@@ -58,7 +58,7 @@ internal sealed class ClockSkewLimiter
     /// The median clock. With an even number of voters, or if voters have not reported since this node's start, several clocks may be the
     /// median. Then the earliest that is not behind the log is used, because time can be corrected forwards later, but not backwards.
     /// </summary>
-    private long Median(long logMs, long ownMs, IReadOnlyCollection<NodeId> otherVoters, long nowMs)
+    public long Median(long logMs, long ownMs, IReadOnlyCollection<NodeId> otherVoters, long nowMs)
     {
         List<long> clocks = [ownMs];
         foreach (var voter in otherVoters)

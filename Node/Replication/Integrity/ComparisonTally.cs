@@ -128,7 +128,7 @@ internal sealed class ComparisonTally
             : report.Damage is not null ? ComparisonVerdict.Damaged
             : Healthy.Count == 0 ? ComparisonVerdict.Undecided
             : ComparisonVerdict.Differs;
-        return new(node, _voters.Contains(node), health, report.Damage, report.Problem);
+        return new(node, health, report.Damage, report.Problem);
     }
 
     /// <summary>

@@ -44,7 +44,7 @@ internal sealed partial class LeaderHandover(
             return;
         }
 
-        // An election ends the transactions of all databases, so one database must have waited for a while.
+        // An election pauses the writes of all databases, so one database must have waited for a while.
         var hasWaited = now - _soundAtMs >= PatienceMs && now - _transferAtMs >= TransferRarelyMs;
         if (health.IsReplacingAll || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom || preference.HasWorseDisk)
         {

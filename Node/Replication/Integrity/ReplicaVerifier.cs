@@ -214,7 +214,7 @@ internal sealed class ReplicaVerifier(
 
             if (_schedule.TakeSuspect(now) is { } name)
             {
-                _ = ExamineAsync(PlanOne(name)).LogFailureAsync(logger, "Comparing a database");
+                _ = ExamineAsync(name).LogFailureAsync(logger, "Comparing a database");
             }
         }
 
@@ -225,16 +225,13 @@ internal sealed class ReplicaVerifier(
     }
 
     /// <summary>Has databases compared, with growing pauses, while they need a verdict. Called every few dozen milliseconds.</summary>
-    /// <param name="urgent">Those of them whose writers wait for the comparison.</param>
-    public void Examine(IReadOnlyList<string> undecided, IReadOnlyList<string> urgent)
+    public void Examine(IReadOnlyList<string> undecided)
     {
         lock (_lock)
         {
-            if (_schedule.TakeUndecided(undecided, runtime.Time.GetTickMs(), urgent) is { } name)
+            if (_schedule.TakeUndecided(undecided, runtime.Time.GetTickMs()) is { } name)
             {
-                // A node that hangs must not delay those writers.
-                _ = ExamineAsync(PlanOne(name) with { Source = urgent.Contains(name) ? self : null })
-                    .LogFailureAsync(logger, "Comparing a database");
+                _ = ExamineAsync(name).LogFailureAsync(logger, "Comparing a database");
             }
         }
     }
@@ -327,26 +324,17 @@ internal sealed class ReplicaVerifier(
         _scheduled = (run, runner.Start(run).LogFailureAsync(logger, "A verification"));
     }
 
-    private async Task ExamineAsync(VerificationPlan plan)
+    private async Task ExamineAsync(string name)
     {
-        var (name, isEqual) = (plan.Databases[0], false);
         try
         {
-            if (await runner.Start(runner.Create(plan)) is VerifyAnswer.Done { Result: var result } && plan.Source is not null)
-            {
-                isEqual = !result.HasFindings && result.Confirms(self);
-                if (result.Nodes.Any(node => node.Health == ComparisonVerdict.Silent))
-                {
-                    // The slowest node may be the one that differs.
-                    Suspect(name);
-                }
-            }
+            await runner.Start(runner.Create(PlanOne(name)));
         }
         finally
         {
             lock (_lock)
             {
-                _schedule.Examined(name, runtime.Time.GetTickMs(), wasUrgent: plan.Source is not null, wasUnfounded: isEqual);
+                _schedule.Examined(name, runtime.Time.GetTickMs());
             }
         }
     }

@@ -33,7 +33,7 @@ internal sealed partial class VerdictProposer(
     // The last comparison of each database that has needed a verdict or was under an alarm, and when its result arrived.
     private readonly ConcurrentDictionary<string, (VerificationResult Result, long AtMs)> _compared = [];
 
-    // The last entry before each doubt with its time, and the databases whose alarm is being proposed.
+    // The comparisons that have found this node's files wrong, with their times, and the databases whose alarm is being proposed.
     private readonly ConcurrentDictionary<string, (LogIndex Index, long AtMs)> _doubted = [];
     private readonly ConcurrentDictionary<string, byte> _raising = [];
 
@@ -68,7 +68,7 @@ internal sealed partial class VerdictProposer(
         }
 
         // Damage without a majority gets no verdict, and must not keep the writers waiting for ever.
-        var mayBeWrong = !result.Confirms(directory.Self) && (result.NeedsVerdict || !result.HasFindings);
+        var mayBeWrong = result.HealthOf(directory.Self) != ComparisonVerdict.Healthy && (result.NeedsVerdict || !result.HasFindings);
         if (_doubted.TryGetValue(name, out var since) && since.Index < result.Index && !mayBeWrong)
         {
             _doubted.TryRemove(new(name, since));
@@ -76,12 +76,8 @@ internal sealed partial class VerdictProposer(
     }
 
     /// <summary>
-    /// A transaction has read other rows on the leader than on its own node, and this node is one of the two. While it leads, the
-    /// database's writes wait for a comparison, or the client's next attempt could store the wrong value on all nodes.
+    /// Whether a database's writes wait, and its strong reads are refused, because a comparison has found this node's file wrong.
     /// </summary>
-    public void Doubt(string name) => _doubted[name] = (position.Dispatched, runtime.Time.GetTickMs());
-
-    /// <summary>Whether a database's writes wait, and its strong reads are refused, because of <see cref="Doubt"/>.</summary>
     /// <remarks>A repair ends that before the next sweep, or the node would refuse reads although it has reported its recovery.</remarks>
     public bool IsDoubted(string name) => _doubted.TryGetValue(name, out var since) && !databases.IsSettledAfter(name, since.Index.Value);
 
@@ -110,10 +106,9 @@ internal sealed partial class VerdictProposer(
 
         if (!isLeader)
         {
-            // The leader may have lost its own doubt in a restart, or its result may not have reached this node. This comparison waits
-            // for all nodes, because a repair would also end the doubt of a leader whose file was left out.
+            // The leader may have missed that comparison, and would then never propose its verdict again.
             var overdue = _doubted.Where(doubt => runtime.Time.GetTickMs() - doubt.Value.AtMs >= VerdictWaitMs);
-            verifier.Examine([.. overdue.Select(doubt => doubt.Key).Order(StringComparer.Ordinal)], urgent: []);
+            verifier.Examine([.. overdue.Select(doubt => doubt.Key).Order(StringComparer.Ordinal)]);
             return;
         }
 
@@ -144,7 +139,7 @@ internal sealed partial class VerdictProposer(
             .Union(_doubted.Keys)
             .Union(alarms.Where(alarm => MayEnd(alarm.Key, alarm.Value)).Select(alarm => alarm.Key))
             .Union(_compared.Where(last => LacksVerdict(last.Value.Result, last.Value.AtMs)).Select(last => last.Key));
-        verifier.Examine([.. undecided.Order(StringComparer.Ordinal)], urgent: [.. _doubted.Keys]);
+        verifier.Examine([.. undecided.Order(StringComparer.Ordinal)]);
     }
 
     private async Task RaiseAsync(AlarmOperation alarm)

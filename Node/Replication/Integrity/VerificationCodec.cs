@@ -63,7 +63,6 @@ internal static class VerificationCodec
         WriteList(writer, result.Nodes, verdict =>
         {
             writer.WriteSigned(verdict.Node.Value);
-            writer.WriteBool(verdict.IsVoter);
             writer.WriteByte((byte)verdict.Health);
             writer.WriteOptionalText(verdict.Damage);
             writer.WriteOptionalText(verdict.Problem);
@@ -98,7 +97,7 @@ internal static class VerificationCodec
             reader.ReadBool(),
             (VerificationOutcome)reader.ReadByte(),
             ReadList<NodeVerdict>(ref reader, (ref r) =>
-                new(ReadNode(ref r), r.ReadBool(), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
+                new(ReadNode(ref r), (ComparisonVerdict)r.ReadByte(), r.ReadOptionalText(), r.ReadOptionalText())
             ),
             ReadList<TableDifference>(ref reader, (ref r) => new(r.ReadText(), r.ReadText(), ReadList(ref r, ReadNode), r.ReadText()))
         )

@@ -59,16 +59,6 @@ internal sealed record VerificationResult(
     /// <summary>The result for a node, which need not be a member.</summary>
     public ComparisonVerdict HealthOf(NodeId node) => Nodes.FirstOrDefault(n => n.Node == node)?.Health ?? ComparisonVerdict.Silent;
 
-    /// <summary>Whether a node's content is the majority's, or at least equal to that of each other node which has answered.</summary>
-    /// <remarks>One of those must be a voter, because a learner never counts.</remarks>
-    public bool Confirms(NodeId node) =>
-        HealthOf(node) == ComparisonVerdict.Healthy
-        || (
-            !HasFindings
-            && HealthOf(node) != ComparisonVerdict.Silent
-            && Nodes.Any(other => other.Node != node && other is { IsVoter: true, Health: not ComparisonVerdict.Silent })
-        );
-
     /// <summary>
     /// Adds the result of a later comparison of the same nodes. The worst outcome counts, and the worst result of each node.
     /// </summary>
@@ -107,7 +97,7 @@ internal enum VerificationOutcome
 /// <summary>The result for one node.</summary>
 /// <param name="Damage">What SQLite found wrong with its files, or null.</param>
 /// <param name="Problem">Why it could not check its content, as a clause; otherwise null.</param>
-internal sealed record NodeVerdict(NodeId Node, bool IsVoter, ComparisonVerdict Health, string? Damage, string? Problem);
+internal sealed record NodeVerdict(NodeId Node, ComparisonVerdict Health, string? Damage, string? Problem);
 
 /// <summary>The state of a node's content, from the best to the worst.</summary>
 internal enum ComparisonVerdict

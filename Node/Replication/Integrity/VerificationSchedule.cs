@@ -41,9 +41,8 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     // When the databases with a known difference are examined next, and the pause after that.
     private readonly Dictionary<string, (long AtMs, long PauseMs)> _repetitions = [];
 
-    // When the current examinations began. One that writers wait for runs beside the other, which may be waiting for a node that hangs.
+    // When the current examination began.
     private long? _examiningSinceMs;
-    private long? _urgentSinceMs;
     private long? _demandedAtMs;
     private bool _isPostponed;
     private long _examineAtMs = startMs;
@@ -132,8 +131,7 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
     /// <summary>The database that needs a verdict and should be examined now, or null. <see cref="Examined"/> must follow.</summary>
     /// <param name="undecided">All databases that need a verdict.</param>
     /// <param name="nowMs">The time.</param>
-    /// <param name="urgent">Those of them whose writers wait for the examination.</param>
-    public string? TakeUndecided(IReadOnlyList<string> undecided, long nowMs, IReadOnlyList<string>? urgent = null)
+    public string? TakeUndecided(IReadOnlyList<string> undecided, long nowMs)
     {
         // A tenant can cause the next difference at once, so the pauses keep growing until one has passed without a difference.
         foreach (
@@ -151,26 +149,23 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
             _repetitions.TryAdd(name, (nowMs, RepetitionMinMs));
         }
 
-        urgent ??= [];
-        var first = undecided.Where(name => SinceMs(urgent.Contains(name)) is null).MinBy(name => _repetitions[name].AtMs);
-        if (first is null || nowMs < _repetitions[first].AtMs)
+        var first = undecided.MinBy(name => _repetitions[name].AtMs);
+        if (_examiningSinceMs is not null || first is null || nowMs < _repetitions[first].AtMs)
         {
             return null;
         }
 
-        SinceMs(urgent.Contains(first)) = nowMs;
+        _examiningSinceMs = nowMs;
         return first;
     }
 
     /// <summary>The examination of a database has ended, with or without a result.</summary>
-    /// <param name="wasUrgent">Whether writers have waited for it.</param>
-    /// <param name="wasUnfounded">Whether it was urgent, and the files were equal. Then no pause follows.</param>
-    public void Examined(string database, long nowMs, bool wasUrgent = false, bool wasUnfounded = false)
+    public void Examined(string database, long nowMs)
     {
-        var durationMs = nowMs - SinceMs(wasUrgent)!.Value;
-        SinceMs(wasUrgent) = null;
+        var durationMs = nowMs - _examiningSinceMs!.Value;
+        _examiningSinceMs = null;
         _examineAtMs = nowMs + (SuspicionPauseFactor * durationMs);
-        if (_repetitions.Remove(database, out var last) && !wasUnfounded)
+        if (_repetitions.Remove(database, out var last))
         {
             _repetitions[database] = (nowMs + last.PauseMs + durationMs, Math.Min(2 * last.PauseMs, RepetitionMaxMs));
         }
@@ -276,8 +271,6 @@ internal sealed class VerificationSchedule(NodeId self, MaintenanceOptions optio
 
         return isOfContent;
     }
-
-    private ref long? SinceMs(bool isUrgent) => ref isUrgent ? ref _urgentSinceMs : ref _examiningSinceMs;
 
     private void Plan(VerificationResult result, bool isOfContent, long nowMs)
     {

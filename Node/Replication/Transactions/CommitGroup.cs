@@ -1,33 +1,25 @@
-using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>A write lock that a transaction has got from an earlier transaction of its own node, instead of from the leader.</summary>
+/// <summary>The place of a transaction that has got the write lock from an earlier one of its node, instead of from the leader.</summary>
 /// <param name="Group">The group that it has joined.</param>
 /// <param name="Predecessor">The last transaction of the group that has written. Its rows are not committed yet.</param>
 /// <param name="Settled">The entry of that transaction, and so of all before it; null if it was not committed, or that is unknown.</param>
-internal sealed record PassedGrant(
-    LogIndex Position,
-    TransactionContext Context,
-    CommitGroup Group,
-    TransactionJournal Predecessor,
-    Task<LogIndex?> Settled
-) : LockGrant(Position, Context);
+internal sealed record GroupMembership(CommitGroup Group, TransactionJournal Predecessor, Task<LogIndex?> Settled);
 
 /// <summary>
-/// The transactions of this node that share one delegated write lock and one log entry (docs/adr/0056). The first has got the lock from the
-/// leader. At each commit, the lock passes to the transaction that has waited longest, which runs on top of the uncommitted rows. When the
-/// group is closed, the first transaction sends all commits in one message. Thread safe.
+/// The transactions of this node that share one write lock and one log entry (docs/adr/0061). The first has got the lock from the leader.
+/// At each commit, the lock passes to the transaction that has waited longest, which runs on top of the uncommitted rows. When the group is
+/// closed, it sends all commits in one message. It releases the lock, unless an open member takes that over. Thread safe.
 /// </summary>
-/// <param name="owner">Has the settings, and finds the waiting transactions.</param>
-/// <param name="first">The lock of the first transaction.</param>
-/// <param name="term">The term in which the leader has granted it.</param>
-internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term term)
+/// <param name="owner">Has the settings.</param>
+/// <param name="locks">Finds the waiting transactions.</param>
+/// <param name="held">The lock.</param>
+internal sealed class CommitGroup(CommitGroups owner, NodeLocks locks, WriteLock held)
 {
     /// <summary>The leader executes a group without a pause, and a failure in it can fail all later members.</summary>
     private const int CountMax = 64;
@@ -37,182 +29,175 @@ internal sealed class CommitGroup(CommitGroups owner, DelegatedLock first, Term 
 
     private readonly Lock _lock = new();
     private readonly TaskCompletionSource _closed = owner.Runtime.NewCompletion();
-    private readonly TaskCompletionSource<IReadOnlyList<Task<WriteResult>>?> _submitted = owner.Runtime.NewCompletion<IReadOnlyList<
-        Task<WriteResult>
-    >?>();
+    private readonly TaskCompletionSource<IReadOnlyList<Task<WriteResult>>> _submitted = owner.Runtime.NewCompletion<
+        IReadOnlyList<Task<WriteResult>>
+    >();
 
-    private readonly List<GroupedCommit> _successors = [];
-    private readonly HashSet<string> _keys = [];
+    private readonly List<GroupedCommit> _commits = [];
     private int _count = 1;
     private long _bytes;
 
     // The last member that has written, and the result of its commit.
-    private TransactionJournal _last = first.Content;
+    private TransactionJournal _last = null!;
     private Task<LogIndex?>? _settled;
 
-    // The open member. After the group is closed, it is the heir of the lock.
-    private Guid? _holder;
+    // The open member, and whether the commits have their results.
+    private Guid? _open;
+    private bool _isFinished;
 
     /// <summary>Whether no further statement may run on top of the group's rows.</summary>
     public bool IsClosed => _closed.Task.IsCompleted;
 
-    public string Database => first.Start.Database;
+    /// <summary>The lock that its members share.</summary>
+    public WriteLock Lock => held;
 
-    private Guid FirstId => first.Content.Context.Transaction;
+    public string Database => held.Target.Database;
+
+    private TimeSpan Age => owner.Runtime.Time.GetElapsedTime(held.GrantedAt);
 
     /// <summary>Passes the lock on at the commit of the first transaction.</summary>
-    /// <param name="key">The idempotency key of that commit, or null.</param>
     /// <returns>False if no transaction has taken it. Otherwise the caller must call <see cref="CommitAsync"/>.</returns>
-    public bool TryBegin(string? key)
+    public bool TryBegin(TransactionJournal first, GroupedCommit commit)
     {
         lock (_lock)
         {
-            NoteWriter(first, key);
+            Add(first, commit);
             return TryPassOn();
         }
     }
 
     /// <summary>Adds the commit of the open member, which has written, and passes the lock on if possible.</summary>
-    /// <param name="member">Its lock, which is returned if the group accepts the commit.</param>
-    /// <param name="commit">Its commit without statements.</param>
     /// <returns>The result of the commit; null if it cannot be part of the group, because that is closed or for another reason.</returns>
-    public Task<WriteResult>? TryAdd(DelegatedLock member, GroupedCommit commit)
+    public Task<WriteResult>? TryAdd(TransactionJournal member, GroupedCommit commit)
     {
         lock (_lock)
         {
             // The writer checks a key against committed data, so it would not notice one that is repeated within the group.
-            if (IsClosed || member.Content.MustCommitAlone || (commit.Command.IdempotencyKey is { } key && _keys.Contains(key)))
+            var isKeyUsed = commit.Command.IdempotencyKey is { } key && _commits.Exists(other => other.Command.IdempotencyKey == key);
+            if (IsClosed || member.MustCommitAlone || isKeyUsed)
             {
                 return null;
             }
 
-            Invariant.Check(_holder == member.Content.Context.Transaction, "only the open member of a group commits");
-            var work = member.Return();
-            var command = commit.Command with
-            {
-                Interactive = member.Content.Context,
-                Delegated = work,
-                Group = new GroupPlace.Successor(FirstId, _last.Context.Transaction, member.Start.Rules),
-            };
-            _successors.Add(commit with { Command = command, Limit = commit.Limit + work.CheckTime });
-            NoteWriter(member, command.IdempotencyKey);
+            Invariant.Check(member.Predecessor == _last, "only the open member of a group commits");
+            Add(member, commit);
             PassOnOrClose(mayPassOn: owner.MayPrecede(commit.Limit));
-            return ResultAsync(_successors.Count);
+            return ResultAsync(_commits.Count - 1);
         }
     }
 
-    /// <summary>Passes the lock on after a member that has ended without anything to commit. Does nothing for any other.</summary>
-    public void Skip(Guid member)
+    /// <summary>A member has ended. If it has had the lock, the next one gets it, or the group releases it.</summary>
+    public void Leave(Guid member)
     {
+        bool mayRelease;
         lock (_lock)
         {
-            if (!IsClosed && _holder == member)
+            mayRelease = _open == member && _isFinished;
+            if (_open == member)
             {
-                PassOnOrClose(mayPassOn: true);
+                PassOnOrClose(mayPassOn: !IsClosed);
             }
+        }
+
+        if (mayRelease)
+        {
+            locks.Release(held);
         }
     }
 
-    /// <summary>Ends the group. Its open member must be resumed at the leader, which gives it the lock after the group's commit.</summary>
-    public void Close()
+    /// <summary>Closes the group, so that it sends its commits at once. Its open member keeps the lock.</summary>
+    /// <returns>The result of the first commit. Those of the others that succeed are in the same entry.</returns>
+    public Task<WriteResult> FlushAsync()
     {
         lock (_lock)
         {
             _closed.TrySetResult();
         }
-    }
 
-    /// <summary>Closes the group, so that it sends its commits at once.</summary>
-    /// <returns>The result of the first commit. Those of the others that succeed are in the same entry.</returns>
-    public Task<WriteResult> FlushAsync()
-    {
-        Close();
         return ResultAsync(0);
     }
 
-    /// <summary>Waits until the group is closed, and then sends all its commits.</summary>
-    /// <param name="writes">Sends them.</param>
-    /// <param name="prepare">Returns the commit of the first transaction, or why that has ended.</param>
-    /// <returns>The result of that commit.</returns>
-    public async Task<WriteResult> CommitAsync(WriteService writes, Func<Task<(GroupedCommit? Commit, Failure? Failure)>> prepare)
+    /// <summary>
+    /// Waits until the group is closed, and then sends all its commits. The others depend on this, so it cannot be cancelled.
+    /// </summary>
+    /// <returns>The result of the first one.</returns>
+    public async Task<WriteResult> CommitAsync(WriteService writes)
     {
+        var isReturned = false;
         try
         {
             // The open member must not delay the others for long, because its client may even be waiting for one of their commits.
-            var left = (2 * owner.PassingTime) - first.Age;
+            var left = (2 * owner.PassingTime) - Age;
             await _closed.Task.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, owner.Runtime.Time, default).SuppressThrowing();
-            Close();
-            var (commit, failure) = await prepare();
-            if (failure is not null)
+            GroupedCommit[] commits;
+            bool keepsLock;
+            lock (_lock)
             {
-                return new WriteResult.NotDone(failure);
+                _closed.TrySetResult();
+                keepsLock = _open is not null;
+                commits = [.. _commits.Select(commit => keepsLock ? commit.KeepingLock() : commit)];
             }
 
-            var command = commit!.Command with
-            {
-                Interactive = first.Content.Context,
-                Group = new GroupPlace.First(FirstId, first.Position.Value, _holder),
-            };
-            _submitted.SetResult(await writes.WriteGroupAsync([commit with { Command = command }, .. _successors]));
-            return await ResultAsync(0);
+            _submitted.SetResult(await writes.WriteGroupAsync(commits));
+            var result = await ResultAsync(0);
+            isReturned = !keepsLock && result is WriteResult.Done;
+            return result;
         }
         finally
         {
-            _submitted.TrySetResult(null);
-            owner.Remove(this);
+            _submitted.TrySetResult([]);
+            Finish(isReturned);
         }
     }
 
-    private void NoteWriter(DelegatedLock member, string? key)
+    private void Finish(bool isReturned)
     {
-        (_last, _settled, member.Content.CommitKey) = (member.Content, null, key);
-        _bytes += member.Content.Bytes;
-        if (key is not null)
+        bool mayRelease;
+        lock (_lock)
         {
-            _keys.Add(key);
+            (_isFinished, mayRelease) = (true, _open is null);
         }
+
+        owner.Remove(this);
+        if (mayRelease)
+        {
+            locks.Release(held, isReturned);
+        }
+    }
+
+    private void Add(TransactionJournal member, GroupedCommit commit)
+    {
+        _commits.Add(commit);
+        (_last, _settled, member.CommitKey) = (member, null, commit.Command.IdempotencyKey);
+        _bytes += member.Bytes;
     }
 
     private void PassOnOrClose(bool mayPassOn)
     {
-        _holder = null;
+        _open = null;
         if (!mayPassOn || !TryPassOn())
         {
-            _closed.SetResult();
+            _closed.TrySetResult();
         }
     }
 
     private bool TryPassOn()
     {
-        if (
-            _count >= CountMax
-            || _bytes > BytesMax
-            || first.Age >= owner.PassingTime
-            || owner.TakeWaiting(Database, term) is not var (request, answer)
-        )
+        if (_count >= CountMax || _bytes > BytesMax || Age >= owner.PassingTime || locks.PassOn(held) is not { } next)
         {
             return false;
         }
 
-        // All members have the same time, which the leader also gives their entry.
-        var context = new TransactionContext(request.Transaction, first.Content.Context.TimeMs, owner.Runtime.NextRandom());
-        (_holder, _count) = (request.Transaction, _count + 1);
-
         // This must come before the answer, because the client may read on another connection as soon as it has the lock.
-        owner.Add(this);
-        answer.SetResult(
-            new(term, request.Transaction, request.Number, IsOver: false, null, null)
-            {
-                Grant = new PassedGrant(first.Position, context, this, _last, _settled ??= SettleAsync(_successors.Count)),
-                Point = new(first.Point!.Position, context, HasWriteLock: true, Master: null, SpentMs: 0) { FollowsGroup = true },
-            }
-        );
+        owner.OnPassedOn(this);
+        (_open, _count) = (next.Holder, _count + 1);
+        next.Answer.SetResult(new(Membership: new(this, _last, _settled ??= SettleAsync(_commits.Count - 1))));
         return true;
     }
 
     /// <param name="rank">The position of a commit in the group; 0 for the first.</param>
     private async Task<WriteResult> ResultAsync(int rank) =>
-        await _submitted.Task is { } results ? await results[rank] : new WriteResult.NotDone(TransactionJournal.PredecessorLost);
+        await _submitted.Task is [_, ..] results ? await results[rank] : new WriteResult.NotDone(TransactionJournal.PredecessorLost);
 
     /// <summary>Waits for a commit on which other members depend.</summary>
     private async Task<LogIndex?> SettleAsync(int rank)

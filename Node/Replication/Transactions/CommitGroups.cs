@@ -1,22 +1,19 @@
 using System.Collections.Immutable;
+using DistDb.Node.Database.Writes;
 using DistDb.Node.Platform;
-using DistDb.Node.Raft;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// Decides when the transactions of this node form a <see cref="CommitGroup"/> (docs/adr/0056), and knows the groups for which reads must
+/// Decides when the transactions of this node form a <see cref="CommitGroup"/> (docs/adr/0061), and knows the groups for which reads must
 /// wait (docs/adr/0058). Thread safe.
 /// </summary>
-/// <param name="queue">The writes that wait at this node if it is the leader.</param>
 internal sealed class CommitGroups(
     TransactionLimits limits,
     RequestTimeouts timeouts,
-    LeaderConnection leaderCalls,
-    WriteQueue queue,
+    NodeLocks locks,
     NodeInstruments instruments,
     NodeRuntime runtime
 )
@@ -27,11 +24,7 @@ internal sealed class CommitGroups(
     /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long the leader expects more contention. All members of a group begin again at once, when nothing waits.</summary>
-    private static readonly TimeSpan _contentionMemory = TimeSpan.FromSeconds(1);
-
     private readonly ExpiringNames _paused = new(runtime.Time);
-    private readonly ExpiringNames _contended = new(runtime.Time);
 
     // The groups whose commits have no result yet. A database can have several, if this node has not noticed that it has lost a lock.
     private ImmutableList<CommitGroup> _unsettled = [];
@@ -42,39 +35,17 @@ internal sealed class CommitGroups(
     /// <inheritdoc cref="TransactionLimits.GroupCommit"/>
     public TimeSpan PassingTime => limits.GroupCommit;
 
-    /// <summary>
-    /// Whether the leader should delegate a database's write lock to itself. That only serves to form groups, and costs one more execution
-    /// of each statement. So it does that only while transactions wait for each other.
-    /// </summary>
-    public bool IsContended(string database)
-    {
-        if (!IsOn(database))
-        {
-            return false;
-        }
-
-        if (queue.LoadOf(database).HasTransactions)
-        {
-            _contended.Add(database, _contentionMemory);
-        }
-
-        return _contended.Contains(database);
-    }
-
     /// <summary>Begins a group at the commit of a transaction, if another one waits for its lock.</summary>
-    /// <param name="held">The delegated lock of the transaction.</param>
-    /// <param name="term">The term in which it was granted.</param>
+    /// <param name="held">The lock that the leader has granted to the transaction.</param>
+    /// <param name="journal">Its journal, which has writes.</param>
     /// <param name="commit">The commit.</param>
     /// <returns>The group, whose <see cref="CommitGroup.CommitAsync"/> the caller must call; or null.</returns>
-    public CommitGroup? TryBegin(DelegatedLock held, Term term, GroupedCommit commit) =>
-        held is { Passed: null, Point: not null, Content: { HasWritten: true, MustCommitAlone: false } }
-        && IsOn(held.Start.Database)
-        && MayPrecede(commit.Limit)
-        && MayWaitForGroup(held.Start)
-        && new CommitGroup(this, held, term) is var group
-        && group.TryBegin(commit.Command.IdempotencyKey)
-            ? group
-            : null;
+    public CommitGroup? TryBegin(WriteLock held, TransactionJournal journal, GroupedCommit commit)
+    {
+        var isOn = PassingTime > TimeSpan.Zero && !_paused.Contains(held.Target.Database);
+        var group = isOn && !journal.MustCommitAlone && MayPrecede(commit.Limit) ? new CommitGroup(this, locks, held) : null;
+        return group?.TryBegin(journal, commit) == true ? group : null;
+    }
 
     /// <summary>
     /// Whether others may depend on a commit with this time limit. With a short one, it could time out during a failover that the other
@@ -82,28 +53,12 @@ internal sealed class CommitGroups(
     /// </summary>
     public bool MayPrecede(TimeSpan limit) => limit >= timeouts.Default;
 
-    /// <summary>Takes the oldest request for a database's write lock that may join a group. The caller must answer it.</summary>
-    public (TransactionRequest Request, TaskCompletionSource<TransactionReply?> Answer)? TakeWaiting(string database, Term term)
-    {
-        // A deferred transaction that has read a snapshot would be compared with uncommitted rows. And the leader must not end a
-        // transaction for its long wait while that is already running here. The node itself takes the lock only to wait for all earlier
-        // commits, as before the write freeze of a move. As a member, it would freeze the database ahead of them, and they would fail.
-        var waiting = leaderCalls.TakeOldest(
-            (request, remaining) =>
-                request is { RequestsLock: true, Start: { Reads.Count: 0, Caller.Client: not null } start }
-                && (start.Database, request.Term) == (database, term)
-                && remaining > 4 * PassingTime
-        );
-        if (waiting is not null)
-        {
-            instruments.LockPassedOn();
-        }
-
-        return waiting;
-    }
-
     /// <summary>A group passes its lock on. From now on, reads wait for its commits.</summary>
-    public void Add(CommitGroup group) => ImmutableInterlocked.Update(ref _unsettled, all => all.Contains(group) ? all : all.Add(group));
+    public void OnPassedOn(CommitGroup group)
+    {
+        instruments.LockPassedOn();
+        ImmutableInterlocked.Update(ref _unsettled, all => all.Contains(group) ? all : all.Add(group));
+    }
 
     /// <summary>The commits of a group have a result.</summary>
     public void Remove(CommitGroup group) => ImmutableInterlocked.Update(ref _unsettled, all => all.Remove(group));
@@ -117,10 +72,4 @@ internal sealed class CommitGroups(
 
     /// <summary>A commit has failed on which other members depended.</summary>
     public void Pause(string database) => _paused.Add(database, _pause);
-
-    /// <summary>While a group holds its first commit back, the leader still counts the time limits of that transaction.</summary>
-    private bool MayWaitForGroup(TransactionStart start) =>
-        limits.Idle >= 4 * PassingTime && limits.DurationOf(start.DurationMs) >= 4 * PassingTime;
-
-    private bool IsOn(string database) => PassingTime > TimeSpan.Zero && !_paused.Contains(database);
 }

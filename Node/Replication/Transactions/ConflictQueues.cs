@@ -4,9 +4,9 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// Avoids repeated conflicts: a statement whose result has changed before waits for the open transactions that have executed the same one.
-/// This is only a hint; correctness does not depend on it. A transaction joins at most one queue, so there are no deadlocks. Not thread
-/// safe.
+/// Avoids repeated conflicts: a statement whose result has changed before waits for this node's transactions that have executed the same
+/// one. This is only a hint; correctness does not depend on it. A transaction joins at most one queue, so there are no deadlocks. Not
+/// thread safe.
 /// </summary>
 internal sealed class ConflictQueues(TimeProvider time)
 {
@@ -24,7 +24,7 @@ internal sealed class ConflictQueues(TimeProvider time)
 
     // The keys are hashes. A collision only makes a transaction wait without need.
     private readonly Dictionary<int, (Deadline End, TimeSpan Period)> _contended = [];
-    private readonly Dictionary<int, List<LeaderTransaction>> _queues = [];
+    private readonly Dictionary<int, List<LaneTransaction>> _queues = [];
 
     /// <summary>The result of a statement has changed.</summary>
     public void NoteConflict(string database, string sql)
@@ -45,7 +45,7 @@ internal sealed class ConflictQueues(TimeProvider time)
     }
 
     /// <summary>A transaction's statement has arrived. If it is contended, the transaction joins its queue.</summary>
-    public void Join(LeaderTransaction transaction, Statement statement)
+    public void Join(LaneTransaction transaction, Statement statement, Deadline deadline)
     {
         transaction.QueuedUntil = null;
         if (transaction.Queue is not null || _contended.Count == 0)
@@ -53,14 +53,14 @@ internal sealed class ConflictQueues(TimeProvider time)
             return;
         }
 
-        var sql = HashCode.Combine(transaction.Start.Database, statement.Sql);
+        var sql = HashCode.Combine(transaction.Options.Database, statement.Sql);
         if (!_contended.TryGetValue(sql, out var contention) || contention.End.HasPassed)
         {
             return;
         }
 
         // Inserts conflict because of their generated keys, whatever their values are, unless the client does not see the keys.
-        var showsKeys = !transaction.Start.Rules.HidesIds || statement.Sql.Contains("RETURNING", StringComparison.OrdinalIgnoreCase);
+        var showsKeys = !transaction.Options.HidesIds || statement.Sql.Contains("RETURNING", StringComparison.OrdinalIgnoreCase);
         var values =
             showsKeys && new SqlTokens(statement.Sql).IsKeyword("INSERT")
                 ? []
@@ -68,16 +68,16 @@ internal sealed class ConflictQueues(TimeProvider time)
         var key = values.Aggregate(sql, HashCode.Combine);
         var queue = _queues.GetValueOrDefault(key) ?? (_queues[key] = []);
         queue.Add(transaction);
-        (transaction.Queue, transaction.QueuedUntil) = (key, time.DeadlineAfter(transaction.RequestDeadline.Remaining / 2));
+        (transaction.Queue, transaction.QueuedUntil) = (key, time.DeadlineAfter(deadline.Remaining / 2));
     }
 
     /// <summary>Whether a transaction's statement should wait for an earlier transaction.</summary>
-    public bool MustWait(LeaderTransaction transaction) =>
+    public bool MustWait(LaneTransaction transaction) =>
         transaction is { Queue: { } key, QueuedUntil.HasPassed: false }
-        && _queues[key].TakeWhile(earlier => earlier != transaction).Any(earlier => !earlier.IsPaused);
+        && _queues[key].TakeWhile(earlier => earlier != transaction).Any(earlier => earlier.PausesAt is not { HasPassed: true });
 
-    /// <summary>A transaction's commit was executed, or it has ended. Returns whether others remain in its queue.</summary>
-    public bool Leave(LeaderTransaction transaction)
+    /// <summary>A transaction has ended. Returns whether others remain in its queue.</summary>
+    public bool Leave(LaneTransaction transaction)
     {
         if (transaction.Queue is not { } key)
         {

@@ -5,7 +5,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Transactions;
 
 /// <summary>
-/// Keeps a new leader from executing writes until the other nodes have sent it their open transactions (docs/adr/0055). Otherwise a writer
+/// Keeps a new leader from executing writes until the other nodes have asked it for their write locks (docs/adr/0061). Otherwise a writer
 /// that has waited for the write lock could overtake its holder, whose node is only a little slower. Thread safe.
 /// </summary>
 /// <param name="findPeers">Returns the connected peers that would report.</param>
@@ -54,13 +54,10 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
         }
     }
 
-    /// <summary>
-    /// Counts a request that the leader has queued. A node announces the number of its transactions, because that small message can
-    /// overtake a large transaction, which travels on another connection.
-    /// </summary>
-    public void Received(NodeId node, TransactionRequest request)
+    /// <summary>Counts a request that the leader has queued. A node announces their number, because messages can be lost.</summary>
+    public void Received(NodeId node, LockRequest request)
     {
-        if (request.Resumption is null && !request.AnnouncesResumptions)
+        if (!request.IsResumption && request.Action != LockAction.Announce)
         {
             return;
         }
@@ -72,13 +69,13 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
                 return;
             }
 
-            if (request.AnnouncesResumptions)
+            if (request.Action == LockAction.Announce)
             {
-                progress.AnnouncedCount = request.Number;
+                progress.AnnouncedCount = request.Count;
             }
             else
             {
-                progress.Arrived.Add(request.Transaction);
+                progress.Arrived.Add(request.Lock);
             }
         }
 
@@ -112,7 +109,7 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
     /// <summary>What a node has sent in the current term.</summary>
     private sealed class Progress
     {
-        /// <summary>The number of transactions that it resumes; null until it has said so.</summary>
+        /// <summary>The number of locks that it resumes; null until it has said so.</summary>
         public int? AnnouncedCount { get; set; }
 
         /// <summary>The ids of those that have arrived. A request may be repeated.</summary>

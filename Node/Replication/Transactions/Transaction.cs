@@ -11,7 +11,6 @@ using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
-using static DistDb.Node.Replication.Transactions.TransactionPlace;
 using static DistDb.Node.Replication.Transactions.TransactionStage;
 
 namespace DistDb.Node.Replication.Transactions;
@@ -35,43 +34,12 @@ internal abstract record TransactionStage
     public sealed record Unknown(Failure Reason) : TransactionStage;
 }
 
-/// <summary>Where the statements of a <see cref="Transaction"/> run, with the resources that it holds there.</summary>
-internal abstract record TransactionPlace
-{
-    /// <summary>It has neither a snapshot nor a leader.</summary>
-    public sealed record Nowhere : TransactionPlace;
-
-    /// <summary>It reads from a snapshot on this node, until its first write.</summary>
-    public sealed record OnSnapshot(ReadSnapshot Snapshot, DatabaseLease Lease) : TransactionPlace;
-
-    /// <summary>The leader of a term executes its statements (<see cref="LeaderTransactions"/>).</summary>
-    /// <param name="RequestCount">The number of completed requests. While it is 0, the transaction can begin again at another
-    /// leader; later, it must be resumed there.</param>
-    public record OnLeader(NodeId Leader, Term Term, int RequestCount) : TransactionPlace
-    {
-        /// <summary>The leader's response to the request that has resumed the transaction there; null if it has begun there.</summary>
-        public Task<TransactionReply?>? Resumed { get; init; }
-    }
-
-    /// <summary>
-    /// The leader has delegated the write lock to this node, which executes the statements itself (<see cref="DelegatedLocks"/>). That ends
-    /// when the leader has answered the request or commit that returns the write lock. The lock may also have come from another transaction
-    /// of this node (<see cref="CommitGroup"/>). Then the transaction can only leave this place by being resumed, or by ending.
-    /// </summary>
-    public sealed record WithDelegatedLock(NodeId Leader, Term Term, int RequestCount, DelegatedLock Lock)
-        : OnLeader(Leader, Term, RequestCount);
-
-    /// <summary>The place that remains when the snapshot or the write lock is given up.</summary>
-    public TransactionPlace WithoutResources() =>
-        this is OnLeader at ? new OnLeader(at.Leader, at.Term, at.RequestCount) { Resumed = at.Resumed } : new Nowhere();
-}
-
 /// <summary>
-/// An interactive transaction, on the node where its client began it. Its <see cref="TransactionStage"/> says how far it has come,
-/// and only <see cref="Move"/> changes that. Its <see cref="TransactionPlace"/> says where its statements run, and until the transaction
-/// ends, only <see cref="Relocate"/> and <see cref="Resume"/> change that.
+/// An interactive transaction, on the node where its client began it (docs/adr/0061). It reads from a snapshot or runs in its database's
+/// lane, and takes the write lock at its <see cref="LockTime"/>. Its <see cref="TransactionStage"/> says how far it has come, and only
+/// <see cref="Move"/> changes that.
 /// <para>Not thread safe, except for <see cref="Stage"/>, <see cref="TryRollBack"/>, <see cref="Dispose"/>, <see cref="Describe"/>,
-/// <see cref="FollowLeader"/>, <see cref="ReportProgress"/>, <see cref="WaitForGroupAsync"/> and <see cref="FindTimeout"/>.</para>
+/// <see cref="EndIfRefused"/>, <see cref="WaitForGroupAsync"/> and <see cref="FindTimeout"/>.</para>
 /// </summary>
 internal sealed class Transaction(
     Guid id,
@@ -86,9 +54,10 @@ internal sealed class Transaction(
     Authority authority,
     NodeAvailability availability,
     StatementStatistics statistics,
-    LeaderConnection leaderCalls,
-    DelegatedLocks delegatedLocks,
-    CommitGroups groups
+    NodeLocks locks,
+    TransactionRunner runner,
+    CommitGroups groups,
+    EntryClock clock
 ) : IDisposable
 {
     /// <summary>The time limit of a commit grows by this multiple of the time that its statements have taken.</summary>
@@ -97,42 +66,57 @@ internal sealed class Transaction(
     /// <summary>The memory for a savepoint in addition to its name.</summary>
     private const int SavepointBytes = 32;
 
-    /// <summary>The refusal of a group reaches its node within this time after the leader has resumed the group's heir.</summary>
-    private static readonly TimeSpan _refusalDelayMax = TimeSpan.FromMilliseconds(500);
+    /// <summary>How long this node may need for the entries before a grant. All writers of the database wait meanwhile.</summary>
+    private static readonly TimeSpan _catchUpMax = TimeSpan.FromMilliseconds(250);
 
-    // Guards changes of the stage and the place, and the memory with what it counts.
+    // Guards changes of the stage and the resources, and the memory with what it counts.
     private readonly Lock _lock = new();
     private volatile TransactionStage _stage = new Open();
-    private volatile TransactionPlace _place = new Nowhere();
+    private volatile Resources _held = new();
 
-    // Counts the savepoints and reads, which are dropped at the end: an ended transaction is kept for minutes.
+    // Counts the savepoints and the journal, which are dropped at the end: an ended transaction is kept for minutes.
     private readonly MemoryReservation _memory = owner.Limits.Memory.Open(options.Token?.Share);
+    private long _journalBytes;
 
-    // Only those of a read-only transaction. The leader has those of the others.
+    // Only those of a read-only transaction. The others have theirs in the journal.
     private SavepointStack _savepoints = new();
 
-    // The results that the snapshot has given, while they are within the limits. The leader compares them.
-    private List<SeenResult> _reads = [];
+    private LaneTransaction _work = new(options, NewJournal(id, options, owner.Runtime)) { AsOf = options.Resumes?.AsOf ?? options.AsOf };
+    private Place _place;
+
+    // Why it cannot write, because its snapshot has answered more reads than the journal can keep; or null.
     private Failure? _writeRefusal;
-    private long _readBytes;
-    private TimeSpan _readTime;
-    private long? _basis;
 
-    // Null until a leader has answered, and once the transaction can no longer be resumed. Only its reserved bytes count as memory.
-    private TransactionHistory? _history;
-    private long _historyBytes;
+    // The result of the commit on whose rows it has run, until it has left that group; otherwise null.
+    private Task<LogIndex?>? _predecessorSettled;
 
-    // The write lock that it has got from a group, until the leader has resumed it after that group; otherwise null.
-    private PassedGrant? _passed;
+    // Whether all its statements only use rows and savepoints. Changes of the schema are often slow, and stay out of groups.
+    private bool _isAboutRows = true;
 
     // The database that it belongs to; null until this node has it.
     private DatabaseId? _database;
-    private long? _asOf = options.AsOf;
-    private TimeSpan _leaderTime;
+    private long? _begunAtMs = options.Resumes?.BegunAtMs;
 
     // What operators see.
     private readonly long _begunAt = owner.Time.GetTimestamp();
-    private volatile Progress _progress = new("BEGIN", IsRunning: false, owner.Time.GetTimestamp(), TimeSpan.Zero);
+    private volatile Progress _progress = new(
+        "BEGIN",
+        IsRunning: false,
+        owner.Time.GetTimestamp(),
+        TimeSpan.FromMilliseconds(options.Resumes is { } ticket ? Math.Max(0, clock.Read(0) - ticket.BegunAtMs) : 0)
+    );
+
+    /// <summary>Where its next statement runs.</summary>
+    private enum Place
+    {
+        /// <summary>On a snapshot, unless it is a write.</summary>
+        Snapshot,
+
+        /// <summary>In the lane, once this node has caught up with the leader.</summary>
+        BeforeLane,
+
+        Lane,
+    }
 
     /// <summary>Identifies it in the cluster.</summary>
     public Guid Id => id;
@@ -162,25 +146,30 @@ internal sealed class Transaction(
     /// Whether it has got the write lock ahead of earlier commits. Its results may show rows that are never committed, so even its rollback
     /// can fail.
     /// </summary>
-    public bool IsTentative => _passed is not null;
+    public bool IsTentative => _predecessorSettled is not null;
+
+    /// <summary>
+    /// With <see cref="TransactionOptions.WantsTickets"/>, a digest of all results so far. Null after an error that does not depend on the
+    /// data, because no other node could repeat what that has left behind.
+    /// </summary>
+    public UInt128? Digest { get; private set; } = options.WantsTickets ? UInt128.Zero : null;
 
     /// <summary>Whether its client has sent nothing for <see cref="TransactionLimits.Idle"/>.</summary>
     internal bool IsIdle => _progress is { IsRunning: false, Since: var since } && owner.Time.GetElapsedTime(since) > owner.Limits.Idle;
 
     /// <summary>Whether it has a snapshot on this node.</summary>
-    internal bool IsReading => _place is OnSnapshot;
+    internal bool IsReading => _held.Snapshot is not null;
 
-    /// <summary>The term of the leader that executes it; null until its first request there.</summary>
-    internal Term? Term => (_place as OnLeader)?.Term;
-
-    /// <summary>That term if the transaction has begun in an earlier one; otherwise null.</summary>
-    internal Term? ResumedIn => _place is OnLeader { Resumed: not null } at ? at.Term : null;
+    /// <summary>Whether other clients wait for it.</summary>
+    internal bool IsAwaited => _held.Lock is { IsAwaited: true } || runner.IsAwaited(_work);
 
     /// <summary>The memory that it keeps on this node, in bytes.</summary>
-    internal long MemoryBytes => _memory.Bytes + ((_place as WithDelegatedLock)?.Lock.MemoryBytes ?? 0);
+    internal long MemoryBytes => _memory.Bytes;
 
-    /// <summary>How much later the leader may respond to the first write, because it repeats the reads from the snapshot.</summary>
-    private TimeSpan ReadCheckTime => _basis is null ? TimeSpan.Zero : CommitTimeFactor * _readTime;
+    /// <summary>Whether its commit has gone to a group. It cannot continue after that, because its journal lacks the reads.</summary>
+    private bool HasPassedLockOn => Journal.IsPinned && _held is { Lock: null } or { Membership: not null };
+
+    private TransactionJournal Journal => _work.Journal;
 
     private ReadConsistency Consistency => new(options.IsStrong, options.MinIndex) { MayUseLease = options.MayUseLease };
 
@@ -194,24 +183,28 @@ internal sealed class Transaction(
     public async Task<Failure?> BeginAsync(TimeSpan limit, bool isStatementNext, CancellationToken cancellationToken)
     {
         var deadline = owner.Time.DeadlineAfter(limit);
-        if (options.BeginsOnLeader)
+        if (options.Resumes is not null && FindTimeout(isInTheWay: () => false) is { } expired)
         {
-            // Otherwise the leader chooses the database at once. It may know a newer one than this node.
-            if (options.Mode == TransactionMode.Concurrent && !isStatementNext)
+            return Lose(expired);
+        }
+
+        if (options.Resumes?.Claim is not null || (options.LockTime == LockTime.AtBeginning && !isStatementNext))
+        {
+            Enter(isRunning: true, "BEGIN");
+            var refusal = await EndIfThrownAsync(AcquireAsync(deadline, cancellationToken));
+            Enter(isRunning: false, "BEGIN");
+            return refusal is null ? null : Lose(refusal);
+        }
+
+        if (options.BeginsInLane)
+        {
+            // Otherwise the database is chosen when this node has caught up. The leader may know a newer one.
+            if (!isStatementNext)
             {
                 Bind();
-                return null;
             }
 
-            if (isStatementNext)
-            {
-                return null;
-            }
-
-            Enter(isRunning: true, "BEGIN");
-            var outcome = await SendAsync(null, deadline, cancellationToken);
-            Enter(isRunning: false, "BEGIN");
-            return outcome.Failure;
+            return null;
         }
 
         if (options.IsStrong || options.MinIndex > position.AppliedOf(options.Database))
@@ -267,6 +260,10 @@ internal sealed class Transaction(
         var outcome = await EndIfThrownAsync(ExecuteAsync(statement, limit, memory, cancellationToken));
         var time = owner.Time.GetElapsedTime(started, Enter(isRunning: false, IsOver ? "" : shown));
         _database ??= outcome.Failure is null ? authority.IdOf(options.Database) : null;
+        Digest =
+            Digest is { } earlier && (outcome.Failure is not { } error || JournalStep.DependsOnData(error))
+                ? JournalStep.DigestOf(outcome.Result, outcome.Failure, withId: !options.HidesIds, earlier)
+                : null;
         if (_database is { } database)
         {
             statistics.Add(database, statement.Sql, StatementCall.Of(time, outcome.Result is { } result ? [result] : [], outcome.Failure));
@@ -275,78 +272,28 @@ internal sealed class Transaction(
         return outcome;
     }
 
-    /// <summary>Restarts the time after which it is rolled back as idle, here and at the leader. Not during a statement.</summary>
-    public void KeepAlive()
+    /// <summary>Restarts the time after which it is rolled back as idle. Not during a statement.</summary>
+    public void KeepAlive() => Enter(isRunning: false, _progress.Sql);
+
+    /// <summary>The ticket with which another node can resume it after its last statement; null if that is not possible.</summary>
+    public TransactionTicket? CreateTicket()
     {
-        Enter(isRunning: false, _progress.Sql);
-        if (_place is OnLeader(var leader, var term, _))
+        if (Digest is null || _work.AsOf is not { } asOf || _stage is not Open)
         {
-            leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true });
+            return null;
         }
+
+        _begunAtMs ??= clock.Read(0) - (long)_progress.Age.TotalMilliseconds;
+        var claim = _held.Lock is { } held
+            ? new LockClaim(held.Id, held.GrantedIn, Journal.Position, Journal.Predecessor?.Context.Transaction)
+            : null;
+        return new(Journal.Context, _begunAtMs.Value, asOf, Journal.Position, claim);
     }
 
     /// <summary>Waits until the commits before it are visible on every node. Any thread may call this, also during a statement.</summary>
     /// <inheritdoc cref="ReadBarrier.WaitForGroupAsync" path="/returns"/>
     public ValueTask<Failure?> WaitForGroupAsync(TimeSpan limit, CancellationToken cancellationToken) =>
         barrier.WaitForGroupAsync(options.Database, owner.Time.DeadlineAfter(limit), cancellationToken);
-
-    /// <summary>Reports a delegated lock's activity to the leader, which sees no statements but enforces the time limits.</summary>
-    internal void ReportProgress()
-    {
-        if (_place is WithDelegatedLock(var leader, var term, _, { Passed: null } held) && held.TakeProgress() is { } work)
-        {
-            leaderCalls.Tell(leader, new(term, id, 0, 0, null, null) { IsKeepAlive = true, Delegated = work });
-        }
-    }
-
-    /// <summary>
-    /// Resumes the transaction at the current leader, if it has begun under an earlier one (docs/adr/0055). That also happens during a
-    /// commit, to keep the write lock. The commit is sent to the new leader only if it is certainly not in the log.
-    /// </summary>
-    internal void FollowLeader()
-    {
-        if (leaderCalls.Current is var (leader, term) && _place is OnLeader at && at.Term < term)
-        {
-            Resume(leader, term);
-        }
-    }
-
-    /// <summary>Sends the history to a leader that lacks it, because that leader is new or the transaction has run in a group.</summary>
-    private void Resume(NodeId leader, Term term)
-    {
-        // The place comes first, because a statement must not be sent between the two.
-        var response = owner.Runtime.NewCompletion<Task<TransactionReply?>>();
-        var (left, request) = (_place, default(TransactionRequest));
-        lock (_lock)
-        {
-            if (
-                IsOver
-                || _history is null
-                || _place is not OnLeader current
-                || !(current.Term < term || (current.Term == term && IsMember(current)))
-            )
-            {
-                return;
-            }
-
-            var number = current.Term < term ? 1 : current.RequestCount + 1;
-            (left, request) = (current, _history.CreateRequest(term, number, owner.Limits.Timeout));
-            _place = new OnLeader(leader, term, number) { Resumed = response.Task.Unwrap() };
-        }
-
-        // It keeps the write lock, so its group must not pass that on.
-        (left as WithDelegatedLock)?.Lock.Passed?.Group.Close();
-        Release(left);
-        response.SetResult(leaderCalls.SendAsync(leader, request));
-        if (IsOver)
-        {
-            // Its rollback may have overtaken this request, which would then be repeated for a long time.
-            leaderCalls.Abandon(leader, new(term, id, int.MaxValue, 0, null, null));
-        }
-    }
-
-    /// <summary>Whether a transaction at this place has got the write lock from another one of this node.</summary>
-    private static bool IsMember(TransactionPlace place) => place is WithDelegatedLock { Lock.Passed: not null };
 
     /// <summary>Its id in the list of activities.</summary>
     public string ActivityIdOn(NodeId self) => ActivityId.OfTransaction(self.Value, id);
@@ -389,8 +336,36 @@ internal sealed class Transaction(
         return IsCounting(progress) ? owner.Limits.FindTimeout(IsIdle, AgeAt(progress, now), Duration, isInTheWay) : null;
     }
 
+    /// <summary>
+    /// Rolls it back if its token has ended, or if it can no longer write. It would otherwise keep its lock or its lane, and so delay the
+    /// drop or the move of its database.
+    /// </summary>
+    internal void EndIfRefused()
+    {
+        if (authority.Check(options.Caller) is { } refusal)
+        {
+            TryRollBack(Refused(refusal));
+        }
+        else if (_place == Place.Lane && FindEndOfDatabase() is { } reason)
+        {
+            TryRollBack(reason);
+        }
+    }
+
     /// <summary>The error for a transaction whose token or database has ended.</summary>
-    internal static Failure Refused(Failure refusal) => refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." };
+    private static Failure Refused(Failure refusal) => refusal with { Detail = $"{refusal.Detail} The transaction was rolled back." };
+
+    private static TransactionJournal NewJournal(Guid id, TransactionOptions options, NodeRuntime runtime) =>
+        new(options.Resumes?.Context ?? new(id, TimeMs: 0, runtime.NextRandom()), options.Rules)
+        {
+            Position = options.Resumes?.Position ?? 0,
+            IsResumed = options.Resumes?.Position > 0,
+        };
+
+    private Failure? FindEndOfDatabase() =>
+        authority.CheckMove(options.Database, passesFreeze: options.Client is null)
+        ?? authority.CheckAlarm(options.Database)
+        ?? (_work.AsOf is not null && authority.CreationOf(options.Database) is null ? TransactionRunner.Replaced(options.Database) : null);
 
     /// <summary>
     /// Rolls the transaction back if its client disconnects during some work. It would otherwise count as running, and no limit ends that.
@@ -409,17 +384,17 @@ internal sealed class Transaction(
     }
 
     /// <summary>Ties the transaction to the database that has its name now.</summary>
-    private void Bind() => _asOf ??= authority.CreationOf(options.Database);
+    private void Bind() => _work.AsOf ??= authority.CreationOf(options.Database);
 
     /// <summary>Ends the transaction if its token or its database has ended. Returns the reason, or null.</summary>
     private Failure? Authorize()
     {
         _database ??= authority.IdOf(options.Database);
-        return authority.Check(options.Caller, options.Database, _asOf) is { } refusal ? Lose(Refused(refusal)) : null;
+        return authority.Check(options.Caller, options.Database, _work.AsOf) is { } refusal ? Lose(Refused(refusal)) : null;
     }
 
-    /// <summary>Whether the current time counts towards its age. Statements on the leader, and long ones, have their own limits.</summary>
-    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !options.Rules.MayTakeLong);
+    /// <summary>Whether the current time counts towards its age. Those in the lane count afterwards, without their waits.</summary>
+    private bool IsCounting(Progress progress) => !progress.IsRunning || (IsReading && !options.MayTakeLong);
 
     private TimeSpan AgeAt(Progress progress, long now) =>
         progress.Age + (IsCounting(progress) ? owner.Time.GetElapsedTime(progress.Since, now) : TimeSpan.Zero);
@@ -429,6 +404,11 @@ internal sealed class Transaction(
     {
         var now = owner.Time.GetTimestamp();
         _progress = new(sql, isRunning, now, AgeAt(_progress, now));
+        if (IsOver && !isRunning)
+        {
+            ForgetJournal();
+        }
+
         return now;
     }
 
@@ -456,29 +436,28 @@ internal sealed class Transaction(
             return Over(behind);
         }
 
+        // A client that creates a savepoint is about to write.
         var outcome =
-            _place is OnLeader || options.BeginsOnLeader ? await SendAsync(statement, deadline, cancellationToken)
-            // A client that creates a savepoint is about to write.
-            : control is not null || IsFirstWrite(statement) ? await UpgradeAsync(statement, deadline, cancellationToken)
-            : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
+            _place != Place.Snapshot || options.BeginsInLane || control is not null || IsFirstWrite(statement)
+                ? await ExecuteInLaneAsync(new(statement, deadline), cancellationToken)
+                : await ExecuteOnSnapshotAsync(statement, memory, deadline, cancellationToken);
 
         // The rows of the snapshot were reserved while they were read.
-        return _place is not OnLeader || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
+        return _place == Place.Snapshot || memory.TryGrow(RowCollector.BytesOf(outcome.Result?.Rows))
             ? outcome
             : new(null, Lose(MemoryBudget.ExhaustedInTransaction), IsOver: true);
     }
 
     /// <summary>
     /// As in SQLite, a transaction without the write lock sees the commits before its first read, not only those before its beginning
-    /// (docs/adr/0058). The leader has all of them, except those that wait in a group of this node.
+    /// (docs/adr/0058). In the lane, that applies to each statement.
     /// </summary>
     /// <returns>Null, or why it cannot see them.</returns>
     private ValueTask<Failure?> WaitForCommitsAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)
     {
-        var place = _place;
-        var takesLock = options.Mode == TransactionMode.Immediate || (options.LocksAtFirstWrite && place is OnLeader);
-        return !options.IsStrong || takesLock || place is OnSnapshot || IsFirstWrite(statement) ? default
-            : place is OnLeader || options.BeginsOnLeader ? barrier.WaitForGroupAsync(options.Database, deadline, cancellationToken)
+        var takesLock = Journal.IsPinned || options.LockTime == LockTime.AtBeginning;
+        return !options.IsStrong || takesLock || IsReading || IsFirstWrite(statement)
+            ? default
             : barrier.WaitAsync(options.Database, Consistency, deadline, cancellationToken);
     }
 
@@ -486,7 +465,8 @@ internal sealed class Transaction(
     /// Whether the transaction begins with a write. That needs no snapshot, so it does not depend on other clients' reads.
     /// </summary>
     private bool IsFirstWrite(Statement statement) =>
-        _place is Nowhere
+        _place == Place.Snapshot
+        && !IsReading
         && options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
         && WriteSyntax.IsWrite(statement.Sql);
 
@@ -505,14 +485,14 @@ internal sealed class Transaction(
         CancellationToken cancellationToken
     )
     {
-        if (_place is Nowhere && await OpenSnapshotAsync(deadline, cancellationToken) is { } refusal)
+        if (!IsReading && await OpenSnapshotAsync(deadline, cancellationToken) is { } refusal)
         {
             return new(null, refusal, IsOver: true);
         }
 
-        var outcome = _place is OnSnapshot reading
+        var outcome = _held.Snapshot is { } reading
             ? await ReadAsync(reading, statement, describes: false, memory, deadline, cancellationToken)
-            : new ReadOutcome.Failed(Lost());
+            : new ReadOutcome.Failed(Ended);
         switch (outcome)
         {
             case ReadOutcome.Failed when Loss is { } loss:
@@ -525,15 +505,15 @@ internal sealed class Transaction(
                     new(FailureCode.Forbidden, "attempt to write a readonly database: the transaction is read-only.", SqliteErrors.ReadOnly)
                 );
             case ReadOutcome.NotARead:
-                return await UpgradeAsync(statement, deadline, cancellationToken);
+                return await ExecuteInLaneAsync(new(statement, deadline), cancellationToken);
             case ReadOutcome.Failed { Failure: { Code: FailureCode.TransactionLost } lost }:
                 return new(null, Lose(lost), IsOver: true);
             case ReadOutcome.Failed { Failure.Code: FailureCode.SqlError }
                 when options is { Mode: not TransactionMode.ReadOnly, Role: >= TokenRole.Write }
-                    && ((_reads.Count == 0 && !options.IsStrong) || WriteSyntax.IsWrite(statement.Sql))
+                    && ((Journal.Steps.Count == 0 && !options.IsStrong) || WriteSyntax.IsWrite(statement.Sql))
                     && _writeRefusal is null:
                 // The statement may use a table that this node does not have yet.
-                return await UpgradeAsync(statement, deadline, cancellationToken);
+                return await ExecuteInLaneAsync(new(statement, deadline), cancellationToken);
             case ReadOutcome.Failed { Failure: var failure }:
                 return Remember(statement, new(null, failure));
             default:
@@ -557,16 +537,16 @@ internal sealed class Transaction(
 
         Enter(isRunning: false, _progress.Sql);
         var deadline = owner.Time.DeadlineAfter(limit);
-        if (_place is OnLeader && !IsOver)
+        if (_place != Place.Snapshot && !IsOver)
         {
-            var outcome = await SendAsync(statement, deadline, cancellationToken, describes: true);
+            var outcome = await EndIfThrownAsync(ExecuteInLaneAsync(new(statement, deadline) { Describes = true }, cancellationToken));
             return outcome.Failure is { } failure
                 ? new ReadOutcome.Failed(failure)
                 : new ReadOutcome.Described(StatementDescription.From(outcome.Result!));
         }
 
         var described = await (
-            _place is OnSnapshot reading
+            _held.Snapshot is { } reading
                 ? ReadAsync(reading, statement, describes: true, memory, deadline, cancellationToken)
                 : reads.DescribeAsync(options.Database, statement.Sql, new(limit) { Memory = memory }, cancellationToken)
         );
@@ -593,24 +573,23 @@ internal sealed class Transaction(
         WriteResult result = new WriteResult.NotDone(Unanswered);
         try
         {
-            return result =
-                _place is OnLeader
-                    ? await ReplicateAsync(key, limit, cancellationToken)
-                    : new WriteResult.Done(position.AppliedOf(options.Database), []);
+            return result = Journal.HasWritten
+                ? await ReplicateAsync(key, limit, cancellationToken)
+                : await ConfirmReadsAsync(limit, cancellationToken);
         }
         finally
         {
-            Enter(isRunning: false, "COMMIT");
             Move(
                 new Committing(),
                 result switch
                 {
-                    WriteResult.NotDone { Failure.Code: FailureCode.Constraint } => new Open(),
+                    WriteResult.NotDone { Failure.Code: FailureCode.Constraint } when !HasPassedLockOn => new Open(),
                     WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } unknown } => new Unknown(unknown),
                     WriteResult.NotDone { Failure: var failure } => new RolledBack(failure),
                     _ => new Committed(((WriteResult.Done)result).Index),
                 }
             );
+            Enter(isRunning: false, IsOver ? "" : "COMMIT");
         }
     }
 
@@ -624,7 +603,7 @@ internal sealed class Transaction(
     public async ValueTask<Failure?> RollBackAsync(TimeSpan limit, CancellationToken cancellationToken)
     {
         Dispose();
-        return _passed is { Settled: var settled }
+        return _predecessorSettled is { } settled
             ? (await AwaitPredecessorsAsync(settled, limit, cancellationToken) as WriteResult.NotDone)?.Failure
             : null;
     }
@@ -644,7 +623,8 @@ internal sealed class Transaction(
     private bool Move(TransactionStage from, TransactionStage to)
     {
         Invariant.Check((from, to) is (Open, Committing or RolledBack) or (Committing, not Committing), "a transaction skips no stage");
-        TransactionPlace left;
+        Resources held;
+        var work = _work;
         lock (_lock)
         {
             if (_stage != from)
@@ -659,137 +639,136 @@ internal sealed class Transaction(
                 return true;
             }
 
-            // The list of reads is replaced, because a message may still refer to it.
-            (_reads, _history, _savepoints, _progress) = ([], null, new(), _progress with { Sql = "" });
-            (left, _place) = (_place, _place.WithoutResources());
+            (held, _held, _savepoints, _progress) = (_held, new(), new(), _progress with { Sql = "" });
             _memory.Dispose();
         }
 
-        Release(left);
-        if (to is RolledBack { Reason: var reason } && TransactionJournal.IsDifference(reason))
-        {
-            delegatedLocks.OnDifference(options.Database);
-        }
-
-        // A resumed transaction may have been committed by the previous leader.
-        if (left is OnLeader leader && (to is not Committed || leader.Resumed is not null))
-        {
-            // This releases the write lock at once. It cannot undo a commit that the leader has already proposed.
-            leaderCalls.Abandon(leader.Leader, new(leader.Term, id, int.MaxValue, 0, null, null));
-        }
-
+        // The entry of a commit undoes its statements, and the next member of a group those of its predecessor.
+        var isInLog = to is Committed && work.Journal.HasWritten;
+        runner.End(work, undoes: _place == Place.Lane && !isInLog && held.Membership is not { Group.IsClosed: false });
+        Release(held, isInLog);
         owner.Forget(this);
+        if (!_progress.IsRunning)
+        {
+            // Otherwise the running request does that when it ends.
+            ForgetJournal();
+        }
+
         return true;
     }
 
-    /// <summary>Changes the place, and releases the resources of the previous one.</summary>
-    /// <param name="to">The new place.</param>
-    /// <param name="from">The place at which a request was executed, or null.</param>
-    /// <param name="meanwhile">Runs under the lock if the place changes.</param>
-    /// <returns>False if another thread has ended the transaction, or has resumed it elsewhere than <paramref name="from"/>. The resources
-    /// of the new place are then released instead.</returns>
-    private bool Relocate(TransactionPlace to, TransactionPlace? from = null, Action? meanwhile = null)
+    /// <summary>
+    /// An ended transaction is kept for minutes. The journal is replaced, because a member of its group may still need it.
+    /// </summary>
+    private void ForgetJournal() => _work = new(options, new(Journal.Context)) { AsOf = _work.AsOf };
+
+    /// <summary>Changes its resources. False if another thread has ended it, and has released those that it had.</summary>
+    private bool TryHold(Func<Resources, Resources> change)
     {
-        var (left, isMoved) = (to, false);
         lock (_lock)
         {
-            if (!IsOver && (from is null || ReferenceEquals(_place, from)))
-            {
-                Invariant.Check(to is OnLeader || _place is not OnLeader { RequestCount: > 0 }, "a transaction stays with a leader");
-                (left, _place, isMoved) = (_place, to, true);
-                meanwhile?.Invoke();
-            }
+            _held = IsOver ? _held : change(_held);
+            return !IsOver;
         }
-
-        if (!ReferenceEquals(to, from))
-        {
-            Release(left);
-        }
-
-        return isMoved;
     }
 
-    private void Release(TransactionPlace place)
+    /// <param name="isInLog">Whether its commit has returned the write lock.</param>
+    private void Release(Resources held, bool isInLog = false)
     {
-        if (place is OnSnapshot(var snapshot, var lease))
+        held.Snapshot?.Snapshot.Dispose();
+        held.Snapshot?.Lease.Dispose();
+        if (held.Membership is { Group: var group })
         {
-            snapshot.Dispose();
-            lease.Dispose();
+            group.Leave(id);
         }
-        else if (place is WithDelegatedLock { Lock: var held })
+        else if (held.Lock is not null)
         {
-            delegatedLocks.End(held);
+            locks.Release(held.Lock, isInLog);
         }
     }
 
-    /// <summary>Sends the commit as a write, to which the leader adds the statements.</summary>
+    /// <summary>Sends the journal to the leader, alone or with a group.</summary>
     private async Task<WriteResult> ReplicateAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
-        var command = new WriteCommand
+        _work.PausesAt = null;
+        var result = _held.Membership?.Group.TryAdd(Journal, CreateCommit(key, limit)) is { } asMember
+            ? await asMember.WaitAsync(cancellationToken)
+            : await CommitWithoutPredecessorAsync(key, limit, cancellationToken);
+        if (result is not WriteResult.NotDone { Failure: var failure })
         {
-            Database = options.Database,
-            IsTransaction = true,
-            Interactive = new(id),
-            IdempotencyKey = key,
-            Caller = options.Caller,
-        };
+            return result;
+        }
 
-        // The leader compares the results, executes the statements again, and also records their changes.
-        var commit = new GroupedCommit(command, limit + (options.Rules.MayTakeLong ? CommitTimeFactor * _leaderTime : TimeSpan.Zero));
-        var result = await (
-            TryCommitAsMember(commit, cancellationToken) ?? TryCommitAsFirst(commit) ?? CommitAloneAsync(commit, cancellationToken)
-        );
-        var place = _place;
-        Relocate(place.WithoutResources(), from: place);
+        if (failure.Detail == TransactionJournal.Irreproducible.Detail)
+        {
+            owner.OnIrreproducible(options.Database);
+        }
 
         // The advice of these errors is meant for a write that can be sent again.
         const string Advice = "This was a commit, so the transaction has ended: run it again from the beginning.";
-        return
-            result is WriteResult.NotDone { Failure: { Code: FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum } error }
-            ? new WriteResult.NotDone(error with { Detail = $"{error.Detail} {Advice}" })
-            : result;
+        return new WriteResult.NotDone(
+            failure.Code is FailureCode.Timeout or FailureCode.Overloaded or FailureCode.NoQuorum
+                ? failure with
+                {
+                    Detail = $"{failure.Detail} {Advice}",
+                }
+                : runner.NoteConflict(_work, failure)
+        );
     }
 
-    /// <summary>Passes the write lock on, and commits with those that take it. They depend on this, so it cannot be cancelled.</summary>
-    /// <returns>Null if no other transaction takes the lock.</returns>
-    private Task<WriteResult>? TryCommitAsFirst(GroupedCommit commit) =>
-        _place is WithDelegatedLock(_, var term, _, var held) && groups.TryBegin(held, term, commit) is { } group
-            ? group.CommitAsync(writes, () => PrepareAsync(commit, CancellationToken.None))
-            : null;
-
-    /// <summary>Commits a transaction that has got the write lock from another one of this node.</summary>
-    /// <returns>Null if it has not, or if it has been resumed at the leader and must commit there.</returns>
-    private Task<WriteResult>? TryCommitAsMember(GroupedCommit commit, CancellationToken cancellationToken)
+    private async Task<WriteResult> CommitWithoutPredecessorAsync(string? key, TimeSpan limit, CancellationToken cancellationToken)
     {
-        if (_place is not WithDelegatedLock { Lock: { Passed: { Group: var group, Settled: var settled } } held } place)
+        // After a claim, the next member of its old group may be waiting for its place.
+        var mayBeginGroup = _held is { Membership: null, Lock.Target.Claim: null } && _isAboutRows;
+        if (_held.Membership is not null && await LeaveGroupAsync(owner.Time.DeadlineAfter(limit), cancellationToken) is { } lost)
         {
-            return null;
+            return new WriteResult.NotDone(lost);
         }
 
-        if (!held.Content.HasWritten)
+        var commit = CreateCommit(key, limit);
+        if (mayBeginGroup && groups.TryBegin(_held.Lock!, Journal, commit) is { } group)
         {
-            if (!Relocate(place.WithoutResources(), from: place, ForgetResults))
+            TryHold(held => held with { Lock = null });
+            return await group.CommitAsync(writes);
+        }
+
+        return await writes.WriteAsync(commit.Command, commit.Limit, memory: null, cancellationToken);
+    }
+
+    private GroupedCommit CreateCommit(string? key, TimeSpan limit) =>
+        new(
+            new()
             {
-                return null;
-            }
+                Database = options.Database,
+                IsTransaction = true,
+                Interactive = new(Journal.Context.Transaction),
+                Commit = Journal.ToCommit() with { Lock = _held.Lock?.Id, Predecessor = Journal.Predecessor?.Context.Transaction },
+                IdempotencyKey = key,
+                Caller = options.Caller,
+                AsOf = _work.AsOf,
+            },
+            // The leader may compare the results, executes the statements again, and also records their changes.
+            limit + (options.MayTakeLong ? CommitTimeFactor * _work.Spent : TimeSpan.Zero)
+        );
 
-            // The leader only has its request for the lock.
-            leaderCalls.Abandon(place.Leader, new(place.Term, id, int.MaxValue, 0, null, null));
-            return AwaitPredecessorsAsync(settled, commit.Limit, cancellationToken);
-        }
-
-        lock (_lock)
+    /// <summary>Ends a transaction without writes, which needs no entry.</summary>
+    private async Task<WriteResult> ConfirmReadsAsync(TimeSpan limit, CancellationToken cancellationToken)
+    {
+        if (_held.Membership is { Group: var group, Settled: var settled })
         {
-            if (ReferenceEquals(_place, place) && group.TryAdd(held, commit) is { } result)
-            {
-                // A new leader gets it with its group. If it were resumed too, it would take the lock ahead of that group.
-                ForgetResults();
-                return result.WaitAsync(cancellationToken);
-            }
+            group.Leave(id);
+            return await AwaitPredecessorsAsync(settled, limit, cancellationToken);
         }
 
-        Resume(place.Leader, place.Term);
-        return ReferenceEquals(_place, place) ? Task.FromResult<WriteResult>(new WriteResult.NotDone(Lost())) : null;
+        // Its grant may have come from a leader that was already deposed, and its client was promised the newest content.
+        var failure = !Journal.IsPinned
+            ? null
+            : await CatchUpAsync(owner.Time.DeadlineAfter(limit), cancellationToken)
+                ?? Refusal()
+                ?? TransactionRunner.FindLoss(databases, options.Database, Journal, IsOvertaken(Journal.Position));
+        return failure is null ? new WriteResult.Done(position.AppliedOf(options.Database), []) : new WriteResult.NotDone(failure);
+
+        Failure? Refusal() => authority.CheckWriter(options.Caller, options.Database, _work.AsOf) ?? FindEndOfDatabase();
     }
 
     /// <summary>
@@ -805,36 +784,6 @@ internal sealed class Transaction(
             : new WriteResult.NotDone(TransactionJournal.PredecessorLost);
     }
 
-    private async Task<WriteResult> CommitAloneAsync(GroupedCommit commit, CancellationToken cancellationToken) =>
-        await PrepareAsync(commit, cancellationToken) switch
-        {
-            (_, { } lost) => new WriteResult.NotDone(lost),
-            var (prepared, _) => await writes.WriteAsync(prepared!.Command, prepared.Limit, memory: null, cancellationToken),
-        };
-
-    /// <summary>Waits until the leader has the transaction, and returns a delegated lock with the commit.</summary>
-    /// <returns>The commit to send, or why the transaction has ended.</returns>
-    private async Task<(GroupedCommit? Commit, Failure? Failure)> PrepareAsync(GroupedCommit commit, CancellationToken cancellationToken)
-    {
-        // A commit that overtook the resumption would not find the transaction.
-        FollowLeader();
-        var (place, lost) = await AwaitResumptionAsync(owner.Time.DeadlineAfter(commit.Limit), cancellationToken);
-        if (lost is not null || place is not WithDelegatedLock { Lock: var held })
-        {
-            return (commit, lost);
-        }
-
-        var work = delegatedLocks.Return(held);
-        return (
-            commit with
-            {
-                Command = commit.Command with { Delegated = work },
-                Limit = commit.Limit + work.CheckTime + ReadCheckTime,
-            },
-            null
-        );
-    }
-
     /// <summary>Reserves memory until the transaction ends. False if there is none.</summary>
     private bool TryKeep(long bytes)
     {
@@ -844,137 +793,15 @@ internal sealed class Transaction(
         }
     }
 
-    /// <summary>Drops the reads and the history, which no further leader will get. The caller holds the lock.</summary>
-    private void ForgetResults()
+    /// <summary>Sets the memory that is reserved for the journal. False if there is not enough.</summary>
+    private bool TryKeepJournal(long bytes)
     {
-        _memory.Shrink(IsOver ? 0 : _readBytes + _historyBytes);
-        (_reads, _readBytes, _history, _historyBytes) = ([], 0, null, 0);
-    }
-
-    /// <summary>Adds a response of the leader to the history, or gives the history up. The caller holds the lock.</summary>
-    /// <param name="seen">The statement with its result; null if the request had none, or has only described it.</param>
-    private void Record(TransactionRequest request, TransactionReply? reply, SeenResult? seen)
-    {
-        if (reply is { IsOver: false })
+        lock (_lock)
         {
-            _passed = reply.Grant as PassedGrant;
+            var isKept = IsOver || _memory.TryResize(_memory.Bytes - _journalBytes + bytes);
+            _journalBytes = isKept ? bytes : _journalBytes;
+            return isKept;
         }
-
-        if (request.Start is { } start && reply?.Point is { } first)
-        {
-            _history = new(start, first, owner.Time);
-        }
-
-        // After an error such as a timeout, this node cannot tell what the statement has left behind.
-        if (
-            _history is null
-            || reply?.Point is null
-            || (seen is not null && reply.Failure is { } error && !SeenResult.DependsOnData(error))
-        )
-        {
-            ForgetResults();
-            return;
-        }
-
-        _history.Point = reply.Point;
-        if (seen is not null)
-        {
-            _history.Add(seen);
-        }
-
-        // Half of a transaction's size fits into one message, even with three bytes per character.
-        if (
-            _history.IsTooLong
-            || _history.Bytes + _readBytes > owner.Limits.BytesMax / 2
-            || !_memory.TryGrow(_history.Bytes - _historyBytes)
-        )
-        {
-            ForgetResults();
-            return;
-        }
-
-        _historyBytes = _history.Bytes;
-    }
-
-    /// <summary>Waits until the transaction's leader has it.</summary>
-    /// <returns>Its place, and why it cannot continue there, or null.</returns>
-    private async ValueTask<(OnLeader Place, Failure? Failure)> AwaitResumptionAsync(Deadline deadline, CancellationToken cancellationToken)
-    {
-        // Another thread may end the transaction at any time, but that does not take its leader away.
-        var place = (OnLeader)_place;
-        while (place.Resumed is { } resumed)
-        {
-            using var timeout = deadline.CancelAfter(cancellationToken);
-            await ((Task)resumed).WaitAsync(timeout.Token).SuppressThrowing();
-            cancellationToken.ThrowIfCancellationRequested();
-            if ((resumed.IsCompleted ? await resumed : null) is { } reply)
-            {
-                var failure = reply.IsOver ? reply.Failure ?? Lost() : await CheckHeirAsync(reply, deadline, cancellationToken);
-                if (failure is not null || _passed is null || Relocate(place, from: place, () => Inherit(reply)) || IsOver)
-                {
-                    return (place, failure);
-                }
-            }
-            else if (!await TryFollowAsync(place, deadline, cancellationToken))
-            {
-                return (place, Lost());
-            }
-
-            place = (OnLeader)_place;
-        }
-
-        return (place, null);
-
-        // From now on, it is an ordinary lock holder, which the next leader can check without this node.
-        void Inherit(TransactionReply reply)
-        {
-            _passed = null;
-            _history?.Point = reply.Point!;
-        }
-    }
-
-    /// <summary>
-    /// Checks that the heir of a group has got the lock directly after that group. Its client may have read on another connection, so it
-    /// must not follow another client's write, nor a commit of the group that this node could not confirm (docs/adr/0058).
-    /// </summary>
-    /// <param name="reply">The leader's response to the resumption.</param>
-    /// <returns>Null if it has, or if it is no heir.</returns>
-    private async ValueTask<Failure?> CheckHeirAsync(TransactionReply reply, Deadline deadline, CancellationToken cancellationToken)
-    {
-        if (_passed is not { Group: var group, Position: var granted })
-        {
-            return null;
-        }
-
-        // If the database is unchanged, the group was refused, or a failover has put it behind the heir. Then it waits for the heir's lock.
-        var (commit, last) = (group.FlushAsync(), reply.Point!.Position);
-        deadline = last <= granted ? deadline.Earlier(owner.Time.DeadlineAfter(_refusalDelayMax)) : deadline;
-        await ((Task)commit).WaitAsync(deadline.Remaining, owner.Time, cancellationToken).SuppressThrowing();
-        cancellationToken.ThrowIfCancellationRequested();
-        var isSettled = commit.IsCompleted;
-        var entry = isSettled ? (await commit as WriteResult.Done)?.Index : null;
-        return isSettled && last <= (entry ?? granted) ? null
-            : entry is null ? TransactionJournal.PredecessorLost
-            : TransactionJournal.Overtaken;
-    }
-
-    /// <summary>
-    /// Waits for a leader after one has not answered. Returns whether the transaction is now being resumed at another one.
-    /// </summary>
-    private async Task<bool> TryFollowAsync(OnLeader silent, Deadline deadline, CancellationToken cancellationToken)
-    {
-        while (_history is not null && !deadline.HasPassed && await leaderCalls.LeaderAsync(deadline, cancellationToken) is var (_, term))
-        {
-            FollowLeader();
-
-            // The new leader may already be gone again.
-            if (Term > silent.Term || term <= silent.Term)
-            {
-                break;
-            }
-        }
-
-        return !IsOver && Term > silent.Term;
     }
 
     /// <summary>Notes a result from the snapshot, which must be the same when the transaction writes.</summary>
@@ -983,29 +810,26 @@ internal sealed class Transaction(
         if (
             options is { Mode: TransactionMode.ReadOnly } or { Role: < TokenRole.Write }
             || _writeRefusal is not null
-            || (outcome.Failure is { } failure && !SeenResult.DependsOnData(failure))
+            || (outcome.Failure is { } failure && !JournalStep.DependsOnData(failure))
         )
         {
             return outcome;
         }
 
-        var (read, bytes) = (new SeenResult(statement, SeenResult.DigestOf(outcome.Result, outcome.Failure)), WriteSize.Of([statement]));
-        lock (_lock)
+        // The transaction may never write, so its reads continue without being kept.
+        var bytes = Journal.Bytes + WriteSize.Of([statement]);
+        _writeRefusal =
+            Journal.Steps.Count >= owner.Limits.StatementsMax || bytes > owner.Limits.BytesMax ? TooManyReads
+            : !TryKeepJournal(bytes) ? MemoryBudget.ExhaustedInTransaction
+            : null;
+        if (_writeRefusal is null)
         {
-            // The transaction may never write, so its reads go on without being kept.
-            _writeRefusal =
-                _reads.Count >= owner.Limits.StatementsMax || _readBytes + bytes > owner.Limits.BytesMax ? TooManyReads
-                : !TryKeep(bytes) ? MemoryBudget.ExhaustedInTransaction
-                : null;
-            if (_writeRefusal is not null)
-            {
-                ForgetResults();
-            }
-            else if (!IsOver)
-            {
-                _reads.Add(read);
-                _readBytes += bytes;
-            }
+            Journal.AddRead(statement, outcome);
+        }
+        else
+        {
+            ForgetJournal();
+            TryKeepJournal(0);
         }
 
         return outcome;
@@ -1013,7 +837,7 @@ internal sealed class Transaction(
 
     /// <summary>Reads from the snapshot.</summary>
     private async Task<ReadOutcome> ReadAsync(
-        OnSnapshot reading,
+        OpenSnapshot reading,
         Statement statement,
         bool describes,
         MemoryReservation memory,
@@ -1028,7 +852,7 @@ internal sealed class Transaction(
         }
         finally
         {
-            _readTime += owner.Time.GetElapsedTime(started);
+            _work.Spent += owner.Time.GetElapsedTime(started);
         }
     }
 
@@ -1041,199 +865,298 @@ internal sealed class Transaction(
             return Lose(refusal);
         }
 
-        if (!Relocate(new OnSnapshot(snapshot!, lease!)) || Authorize() is not null)
+        var opened = new OpenSnapshot(snapshot!, lease!);
+        if (!TryHold(held => held with { Snapshot = opened }))
         {
-            return Loss ?? Lost();
+            Release(new() { Snapshot = opened });
+        }
+
+        // A resumed transaction has seen earlier content, and a restore must be noticed before the position moves past it.
+        if (TransactionRunner.FindLoss(databases, options.Database, Journal, isOvertaken: false) is { } lost)
+        {
+            return Lose(lost);
+        }
+
+        // A time from a ticket belongs to the ticket's position, and must move on if the database was written since.
+        Journal.Position = Journal.Context.TimeMs != 0 ? Journal.Position : snapshot!.Index;
+        if (IsOver || Authorize() is not null)
+        {
+            return Loss ?? Ended;
         }
 
         Bind();
         return null;
     }
 
-    private Task<StepOutcome> UpgradeAsync(Statement statement, Deadline deadline, CancellationToken cancellationToken)
+    /// <summary>Executes a request in the lane, after all that it needs first: the write lock, or a node that has caught up.</summary>
+    private async Task<StepOutcome> ExecuteInLaneAsync(LaneRequest request, CancellationToken cancellationToken)
     {
         if (options.Role < TokenRole.Write)
         {
-            return Task.FromResult<StepOutcome>(new(null, TokenRoles.Refusal("Writing", TokenRole.Write, options.Role)));
+            var refusal = TokenRoles.Refusal("Writing", TokenRole.Write, options.Role);
+            return options.BeginsInLane ? Over(refusal) : new(null, refusal);
         }
 
-        if (_writeRefusal is { } refusal)
+        if (_writeRefusal is not null)
         {
-            return Task.FromResult<StepOutcome>(refusal == TooManyReads ? new(null, refusal) : new(null, Lose(refusal), IsOver: true));
+            return _writeRefusal == TooManyReads ? new(null, _writeRefusal) : Over(_writeRefusal);
+        }
+
+        LeaveSnapshot();
+        var shape = new StatementShape(request.Statement!.Sql);
+        _isAboutRows &= shape is { ChangesRows: true } or { Verb: "SELECT" or "VALUES" } or { Control: not null };
+        var needsLock =
+            options.LockTime == LockTime.AtBeginning
+            || (options.LockTime == LockTime.AtFirstWrite && !request.Describes && !shape.IsRead)
+            || _work.IsLong;
+        var failure =
+            needsLock && !Journal.IsPinned ? await AcquireAsync(request.Deadline, cancellationToken)
+            : _place != Place.Lane && !Journal.IsPinned ? await BeginWithoutLockAsync(request.Deadline, cancellationToken)
+            : null;
+        if (failure is not null)
+        {
+            return Over(failure);
+        }
+
+        (_place, request) = (Place.Lane, request with { Via = Via });
+        if (_held.Membership is { Group: var group })
+        {
+            // An error may follow from rows that are never committed. A client would not expect that of a constraint.
+            var stepCount = Journal.Steps.Count;
+            if (_isAboutRows && !group.IsClosed && await RunInLaneAsync(request, cancellationToken) is { Failure: null } inGroup)
+            {
+                return Keep(inGroup);
+            }
+
+            // A statement that was interrupted just after its success is in the journal, and must not run a second time.
+            if (
+                (
+                    Journal.Steps.Count > stepCount
+                        ? TransactionRunner.Interrupted
+                        : await LeaveGroupAsync(request.Deadline, cancellationToken)
+                ) is
+                { } lost
+            )
+            {
+                return Over(lost);
+            }
+        }
+
+        var outcome = await RunInLaneAsync(request, cancellationToken);
+        return outcome.IsOver ? Over(runner.NoteConflict(_work, outcome.Failure!)) : Keep(outcome);
+
+        // The statement cannot be undone alone. And transactions that kept their memory could all wait for each other's.
+        StepOutcome Keep(StepOutcome done) =>
+            !TryKeepJournal(Journal.Bytes) ? Over(MemoryBudget.ExhaustedInTransaction)
+            : IsOver ? Over(Ended)
+            : done;
+    }
+
+    private void LeaveSnapshot()
+    {
+        var left = _held.Snapshot;
+        _place = _place == Place.Snapshot ? Place.BeforeLane : _place;
+        if (left is not null && TryHold(held => held with { Snapshot = null }))
+        {
+            Release(new() { Snapshot = left });
+        }
+    }
+
+    private async Task<StepOutcome> RunInLaneAsync(LaneRequest request, CancellationToken cancellationToken)
+    {
+        var (work, spent) = (_work, _work.Spent);
+        var outcome = IsOver ? new(null, Ended, IsOver: true) : await runner.RunAsync(work, request).WaitAsync(cancellationToken);
+        if (_held.Lock is { } held)
+        {
+            locks.NoteActive(held);
+        }
+
+        _progress = options.MayTakeLong ? _progress : _progress with { Age = _progress.Age + work.Spent - spent };
+        return outcome;
+    }
+
+    /// <summary>A node that is behind would give its client errors about tables and rows that have long changed.</summary>
+    private async Task<Failure?> BeginWithoutLockAsync(Deadline deadline, CancellationToken cancellationToken)
+    {
+        var failure = await CatchUpAsync(deadline, cancellationToken);
+        Bind();
+        if (Journal.Context.TimeMs == 0)
+        {
+            Journal.MoveTo(clock.Read(databases.LastTimeMs));
+        }
+
+        return failure?.Code == FailureCode.NoQuorum ? locks.NoLeader() : failure;
+    }
+
+    /// <summary>Waits until this node has all acknowledged writes. The commits of a group are not among them.</summary>
+    private ValueTask<Failure?> CatchUpAsync(Deadline deadline, CancellationToken cancellationToken) =>
+        barrier.WaitAsync(options.Database, Consistency with { IsStrong = true, IgnoresGroup = true }, deadline, cancellationToken);
+
+    private bool IsOvertaken(long index) => databases.PositionOf(options.Database) > index;
+
+    /// <summary>Waits for the write lock and for the content that it was granted on, and pins the journal to that content.</summary>
+    /// <returns>Null, or why the transaction cannot continue.</returns>
+    private async Task<Failure?> AcquireAsync(Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (options.Role < TokenRole.Write)
+        {
+            return TokenRoles.Refusal("Writing", TokenRole.Write, options.Role);
+        }
+
+        // A client that has seen nothing yet can use another node, and needs time for that.
+        var (claim, isNew) = (options.Resumes?.Claim, Journal.Steps.Count == 0);
+        var behindUntil = isNew ? owner.Time.DeadlineAfter(deadline.Remaining / 2) : deadline;
+        while (true)
+        {
+            // Reads from a snapshot would be compared with uncommitted rows. The node itself takes the lock only to wait for all earlier
+            // commits, as before the write freeze of a move. As a member, it would freeze the database ahead of them, and they would fail.
+            var mayJoinGroup = isNew && _isAboutRows && options is { Client: not null, Resumes: null };
+            var wanted = locks.Request(id, new(options.Database, options.Caller, _work.AsOf, claim), deadline, mayJoinGroup);
+            var (refusal, membership) = await AwaitAnswerAsync(wanted, cancellationToken);
+            if (refusal is not null || membership is not null)
+            {
+                return refusal;
+            }
+
+            // A claim cannot be made a second time, so it keeps the lock.
+            var (granted, timeMs) = wanted.Grant!;
+            var holdsUntil = claim is null ? behindUntil.Earlier(owner.Time.DeadlineAfter(_catchUpMax)) : behindUntil;
+            if (await ReachAsync(granted, holdsUntil, cancellationToken) && (claim is not null || !IsOvertaken(granted.Value)))
+            {
+                return Pin(granted.Value, claim is null ? timeMs : null);
+            }
+
+            TryHold(held => held with { Lock = null });
+            locks.Release(wanted);
+            if (claim is not null || !await ReachAsync(granted, behindUntil, cancellationToken))
+            {
+                return availability.IsStopping ? NodeAvailability.Stopping : Behind;
+            }
+        }
+    }
+
+    /// <summary>Waits for the answer to a request, and adds the lock to its resources.</summary>
+    private async Task<LockAnswer> AwaitAnswerAsync(WriteLock wanted, CancellationToken cancellationToken)
+    {
+        if (!TryHold(held => held with { Lock = wanted }))
+        {
+            locks.Release(wanted);
+        }
+
+        // The answer is always awaited, because a group whose lock is not taken would wait for this transaction.
+        LockAnswer answer;
+        using (cancellationToken.Register(Dispose))
+        {
+            answer = await wanted.Answer.Task;
+        }
+
+        if (answer.Membership is { Group: var group } membership)
+        {
+            locks.Withdraw(wanted);
+            if (TryHold(held => held with { Lock = group.Lock, Membership = membership }))
+            {
+                Bind();
+                Journal.MoveTo(membership.Predecessor.Context.TimeMs);
+                Journal.Pin(membership.Predecessor.Position);
+                (Journal.Predecessor, _predecessorSettled) = (membership.Predecessor, membership.Settled);
+                _place = options.BeginsInLane ? Place.Lane : _place;
+            }
+            else
+            {
+                group.Leave(id);
+            }
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        return IsOver ? new(Loss ?? Ended) : answer;
+    }
+
+    /// <summary>Waits until this node has applied an entry of the database. False if the deadline comes first.</summary>
+    private async ValueTask<bool> ReachAsync(LogIndex index, Deadline deadline, CancellationToken cancellationToken)
+    {
+        while (position.AppliedOf(options.Database) < index && !deadline.HasPassed && !IsOver)
+        {
+            var behind = await barrier.WaitAsync(options.Database, new(IsStrong: false, index), deadline, cancellationToken);
+            if (behind is { Code: not FailureCode.Timeout })
+            {
+                return false;
+            }
+        }
+
+        return position.AppliedOf(options.Database) >= index;
+    }
+
+    /// <param name="granted">The entry of the grant.</param>
+    /// <param name="timeMs">The time of the grant; null to keep that of a ticket.</param>
+    private Failure? Pin(long granted, long? timeMs)
+    {
+        // A restore must be noticed before the position moves past it.
+        if (TransactionRunner.FindLoss(databases, options.Database, Journal, isOvertaken: false) is { } lost)
+        {
+            return lost;
+        }
+
+        // A long transaction keeps the time that its client has seen, unless it follows other writes now, or this node's clock is wrong.
+        var ownMs = Journal.Context.TimeMs;
+        if (
+            timeMs is { } grantMs
+            && (ownMs == 0 || (granted > Journal.Position && grantMs > ownMs) || ownMs > grantMs + EntryClock.SkewMaxMs)
+        )
+        {
+            Journal.MoveTo(grantMs);
         }
 
         Bind();
-        _basis = _reads.Count > 0 ? (_place as OnSnapshot)?.Snapshot.Index : null;
-        Relocate(new Nowhere());
-        return SendAsync(statement, deadline, cancellationToken);
+        Journal.Pin(granted);
+        _place = options.BeginsInLane ? Place.Lane : _place;
+        return null;
     }
 
-    private async Task<StepOutcome> SendAsync(
-        Statement? statement,
-        Deadline deadline,
-        CancellationToken cancellationToken,
-        bool describes = false
-    )
+    /// <summary>
+    /// Closes its group, waits for that group's result, and compares its journal with the committed content. It keeps the write lock. Its
+    /// client may have read on another connection, so it must not follow a commit that this node could not confirm (docs/adr/0058).
+    /// </summary>
+    /// <returns>Null, or why the transaction cannot continue.</returns>
+    private async Task<Failure?> LeaveGroupAsync(Deadline deadline, CancellationToken cancellationToken)
     {
-        try
+        if (_held.Membership?.Group.FlushAsync() is not { } commit)
         {
-            while (true)
-            {
-                if (await TrySendAsync(statement, describes, deadline, cancellationToken) is { } outcome)
-                {
-                    return outcome;
-                }
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            Dispose();
-            throw;
-        }
-    }
-
-    /// <summary>Executes a request at the transaction's current place.</summary>
-    /// <returns>Null if the place has changed before the client could get a result, so that the request must be sent again.</returns>
-    private async ValueTask<StepOutcome?> TrySendAsync(
-        Statement? statement,
-        bool describes,
-        Deadline deadline,
-        CancellationToken cancellationToken
-    )
-    {
-        if (_place is not OnLeader && await ChooseLeaderAsync(deadline, cancellationToken) is { } refusal)
-        {
-            return Over(refusal);
+            return Ended;
         }
 
-        var (place, lost) = await AwaitResumptionAsync(deadline, cancellationToken);
-        if (lost is not null)
+        await ((Task)commit).WaitAsync(deadline.Remaining, owner.Time, cancellationToken).SuppressThrowing();
+        cancellationToken.ThrowIfCancellationRequested();
+        var result = commit.IsCompleted ? await commit : null;
+        if (result is null or WriteResult.NotDone { Failure.Code: FailureCode.OutcomeUnknown })
         {
-            return Over(lost);
+            return TransactionJournal.PredecessorLost;
         }
 
-        var number = place.RequestCount + 1;
-        var start = number == 1 ? CreateStart() : null;
-        var request = new TransactionRequest(place.Term, id, number, (int)deadline.Remaining.TotalMilliseconds, start, statement)
+        var entry = (result as WriteResult.Done)?.Index ?? new(Journal.Position);
+        if (!await ReachAsync(entry, deadline, cancellationToken))
         {
-            Describes = describes,
-            Via = Via,
-        };
-        if (place is WithDelegatedLock { Lock: var held })
-        {
-            var begun = owner.Time.GetTimestamp();
-            if (await delegatedLocks.TryRunAsync(held, request, cancellationToken) is var (outcome, seen))
-            {
-                // The delegated lock has reserved the memory. If the place has changed, the transaction has ended, or was resumed without
-                // this statement.
-                var time = owner.Time.GetElapsedTime(begun);
-                _leaderTime += time;
-                return Relocate(place, from: place, seen is null ? null : () => _history?.Add(seen, time)) ? outcome : null;
-            }
-
-            if (IsMember(place))
-            {
-                Resume(place.Leader, place.Term);
-                return ReferenceEquals(_place, place) ? Over(Lost()) : null;
-            }
-
-            request = request with { RemainingMs = (int)deadline.Remaining.TotalMilliseconds, Delegated = delegatedLocks.Return(held) };
-        }
-        else if (start is not null && delegatedLocks.ShouldRequest(place.Leader, start, statement))
-        {
-            request = request with { Statement = null, RequestsLock = true };
+            return Behind;
         }
 
-        var answer = await TryAskLeaderAsync(place, request, deadline, cancellationToken);
-
-        // A request that has only asked for the write lock has not executed the statement.
-        return request.RequestsLock && statement is not null && answer is { IsOver: false, Failure: null } ? null : answer;
-    }
-
-    /// <inheritdoc cref="TrySendAsync"/>
-    private async ValueTask<StepOutcome?> TryAskLeaderAsync(
-        OnLeader place,
-        TransactionRequest request,
-        Deadline deadline,
-        CancellationToken cancellationToken
-    )
-    {
-        if (IsOver)
+        Journal.Pin(entry.Value);
+        var outcome = await RunInLaneAsync(new(Statement: null, deadline), cancellationToken);
+        if (outcome.Failure is { } failure)
         {
-            // Its delegated lock has ended with it, so the leader would execute this statement without the earlier ones.
-            return Over(Lost());
+            return failure.Code == FailureCode.Busy ? TransactionJournal.PredecessorLost : failure;
         }
 
-        if (request is { Start: not null, Statement: not null } or { Delegated: not null })
-        {
-            request = request with { RemainingMs = (int)Math.Min(request.RemainingMs + ReadCheckTime.TotalMilliseconds, int.MaxValue) };
-        }
-
-        var started = owner.Time.GetTimestamp();
-        var reply = await leaderCalls.SendAsync(place.Leader, request).WaitAsync(cancellationToken);
-        _leaderTime += request.Statement is null ? TimeSpan.Zero : owner.Time.GetElapsedTime(started);
-        if (reply is null && request.Start is not null && !deadline.HasPassed && Relocate(new Nowhere()))
-        {
-            // The client has seen nothing of the transaction yet, so it can begin again at the next leader. The previous leader discards it
-            // with its term.
-            return null;
-        }
-
-        if (reply is null && request.Start is null && await TryFollowAsync(place, deadline, cancellationToken))
-        {
-            return null;
-        }
-
-        var seen =
-            request is { Statement: { } statement, Describes: false } && reply is { Point: not null } ? Digest(statement, reply) : null;
-        var next = reply?.Grant is { } grant
-            ? new WithDelegatedLock(place.Leader, place.Term, request.Number, delegatedLocks.Begin(request.Start!, grant, reply.Point))
-            : new OnLeader(place.Leader, place.Term, request.Number) { Resumed = place.Resumed };
-        if (!Relocate(next, from: place, () => Record(request, reply, seen)) && !IsOver)
-        {
-            // The new leader has got the history without this statement, so the client must not see the old leader's result.
-            return null;
-        }
-
-        return reply is { IsOver: false } ? new(reply.Result, reply.Failure) : Over(reply?.Failure ?? Lost());
+        _predecessorSettled = null;
+        return TryHold(held => held with { Membership = null }) ? null : Ended;
     }
 
     private StepOutcome Over(Failure failure) => new(null, Lose(failure), IsOver: true);
 
-    /// <summary>What the client learns from the leader's response to a statement.</summary>
-    private SeenResult Digest(Statement statement, TransactionReply reply) =>
+    private static Failure Behind { get; } =
         new(
-            statement,
-            SeenResult.DigestOf(
-                options.HidesIds && reply.Result is { } result ? result with { LastInsertId = 0 } : reply.Result,
-                reply.Failure
-            )
+            FailureCode.NotReady,
+            "This node is too far behind the leader to use the write lock; it may be applying a long write. The transaction was rolled "
+                + "back; run it again on another node, or later."
         );
-
-    /// <summary>Waits for a leader, and makes it the transaction's place. Returns the reason for a failure, or null.</summary>
-    private async Task<Failure?> ChooseLeaderAsync(Deadline deadline, CancellationToken cancellationToken) =>
-        options.Role < TokenRole.Write ? TokenRoles.Refusal("Writing", TokenRole.Write, options.Role)
-        : await leaderCalls.LeaderAsync(deadline, cancellationToken) is not var (leader, term) ? NoLeader()
-        : Relocate(new OnLeader(leader, term, RequestCount: 0)) ? null
-        : Lost();
-
-    private TransactionStart CreateStart() =>
-        new(options.Database, options.Caller, options.Rules, _basis)
-        {
-            AsOf = _asOf,
-            DurationMs = (int)(options.Duration?.TotalMilliseconds ?? 0),
-            Reads = _reads,
-            ReadsMs = (int)Math.Min(_readTime.TotalMilliseconds, int.MaxValue),
-        };
-
-    private Failure NoLeader() =>
-        availability.IsStopping
-            ? NodeAvailability.Stopping
-            : new(
-                FailureCode.NoQuorum,
-                $"The transaction was not begun: {availability.DescribeQuorum()} Begin it again when more nodes are up. Until then, "
-                    + "only reads with the consistency \"local\" work."
-            );
 
     private static Failure Ended { get; } = new(FailureCode.NoSuchTransaction, "The transaction has ended.");
 
@@ -1246,12 +1169,19 @@ internal sealed class Transaction(
             "The transaction has executed too many reads to write now. This statement was not executed; begin it as immediate."
         );
 
-    private static Failure Lost() =>
-        new(
-            FailureCode.TransactionLost,
-            "The leader that executed the transaction does not respond, or is no longer the leader. The "
-                + "transaction was rolled back; run it again from the beginning."
-        );
+    private sealed record OpenSnapshot(ReadSnapshot Snapshot, DatabaseLease Lease);
+
+    /// <summary>What it must give back when it ends.</summary>
+    private sealed record Resources
+    {
+        public OpenSnapshot? Snapshot { get; init; }
+
+        /// <summary>The write lock that it has or waits for, or null.</summary>
+        public WriteLock? Lock { get; init; }
+
+        /// <summary>The group that owns that lock, or null.</summary>
+        public GroupMembership? Membership { get; init; }
+    }
 
     /// <summary>Its current or last statement, whether that runs, since when, and its age at that time.</summary>
     private sealed record Progress(string Sql, bool IsRunning, long Since, TimeSpan Age);

@@ -5,17 +5,36 @@ using DistDb.Node.Raft;
 
 namespace DistDb.Node.Replication.Transactions;
 
+/// <summary>When a transaction asks for the write lock.</summary>
+internal enum LockTime
+{
+    /// <summary>Before its first statement.</summary>
+    AtBeginning,
+
+    /// <summary>Before its first write, as in SQLite, so that only the reads before that can conflict.</summary>
+    AtFirstWrite,
+
+    /// <summary>Only once it <see cref="LaneTransaction.IsLong"/>.</summary>
+    WhenLong,
+}
+
 /// <summary>Options of an interactive transaction.</summary>
 internal sealed record TransactionOptions
 {
     /// <summary>The database.</summary>
     public string Database { get; init; } = "main";
 
-    /// <summary>When it takes the write lock.</summary>
+    /// <summary>The mode that its client has named.</summary>
     public TransactionMode Mode { get; init; }
 
-    /// <summary>Whether even its first read runs on the leader. A client that may only read needs no leader.</summary>
-    public bool BeginsOnLeader => Mode == TransactionMode.Immediate || (Mode == TransactionMode.Concurrent && Role >= TokenRole.Write);
+    /// <inheritdoc cref="Transactions.LockTime"/>
+    public LockTime LockTime =>
+        Mode == TransactionMode.Immediate ? LockTime.AtBeginning
+        : LocksAtFirstWrite ? LockTime.AtFirstWrite
+        : LockTime.WhenLong;
+
+    /// <summary>Whether even its first read runs in the lane, and not on a snapshot. A client that may only read needs no lane.</summary>
+    public bool BeginsInLane => Mode == TransactionMode.Immediate || (Mode == TransactionMode.Concurrent && Role >= TokenRole.Write);
 
     /// <summary>
     /// Whether a deferred transaction takes the write lock at its first write, as in SQLite. No later statement conflicts then, and its
@@ -56,6 +75,15 @@ internal sealed record TransactionOptions
     /// <summary>The client's permissions.</summary>
     public TokenRole Role => Token?.Role ?? TokenRole.Admin;
 
+    /// <summary>Whether only the time between its statements counts towards its time limit.</summary>
+    public bool MayTakeLong => Token?.MayTakeLong ?? true;
+
+    /// <summary>Whether its client keeps its statements, and wants a <see cref="TransactionTicket"/> with each answer.</summary>
+    public bool WantsTickets { get; init; }
+
+    /// <summary>The ticket of the transaction that it continues after the failure of a node, or null.</summary>
+    public TransactionTicket? Resumes { get; init; }
+
     /// <summary>Whether the client does not learn the ids of inserted rows unless it selects them. Then they cause no conflicts.</summary>
     public bool HidesIds { get; init; }
 
@@ -70,9 +98,6 @@ internal sealed record TransactionOptions
         new()
         {
             WithoutForeignKeys = WithoutForeignKeys,
-            MayTakeLong = Token?.MayTakeLong ?? true,
-            IsConcurrent = Mode != TransactionMode.Immediate,
-            LocksAtFirstWrite = LocksAtFirstWrite,
             HidesIds = HidesIds,
 
             // Inserts with different keys of their own then do not conflict. A deferred transaction is SQLite's BEGIN, and applications

@@ -6,11 +6,11 @@ using DistDb.Node.Raft;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Reads;
 using DistDb.Node.Replication.Writes;
-using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Transactions;
 
-/// <summary>The interactive transactions of this node's clients (docs/adr/0018). Thread safe.</summary>
+/// <summary>The interactive transactions of this node's clients (docs/adr/0061). Thread safe.</summary>
+/// <param name="suspect">Has a database compared soon.</param>
 internal sealed class TransactionRegistry(
     NodeId self,
     TransactionLimits limits,
@@ -23,9 +23,11 @@ internal sealed class TransactionRegistry(
     Authority authority,
     NodeAvailability availability,
     StatementStatistics statistics,
-    LeaderConnection leaderCalls,
-    DelegatedLocks delegatedLocks,
+    NodeLocks locks,
+    TransactionRunner runner,
     CommitGroups groups,
+    EntryClock clock,
+    Action<string> suspect,
     NodeRuntime runtime
 )
 {
@@ -90,9 +92,10 @@ internal sealed class TransactionRegistry(
             authority,
             availability,
             statistics,
-            leaderCalls,
-            delegatedLocks,
-            groups
+            locks,
+            runner,
+            groups,
+            clock
         );
         _transactions.TryAdd(opened.Id, opened);
         return opened;
@@ -113,7 +116,7 @@ internal sealed class TransactionRegistry(
         var leaderlessEnd = runtime.Time.DeadlineAfter(_electionMax);
         while (_transactions.Values.Any(open => !open.IsIdle) && !IsOver())
         {
-            leaderlessEnd = leaderCalls.Current is null ? leaderlessEnd : runtime.Time.DeadlineAfter(_electionMax);
+            leaderlessEnd = locks.HasLeader ? runtime.Time.DeadlineAfter(_electionMax) : leaderlessEnd;
             await timer.WaitForNextTickAsync(CancellationToken.None);
         }
 
@@ -132,44 +135,19 @@ internal sealed class TransactionRegistry(
         }
     }
 
-    /// <summary>Rolls back a transaction that the leader has ended. With a delegated lock, it would otherwise continue.</summary>
-    public void OnExpired(TransactionReply notice)
-    {
-        if (_transactions.TryGetValue(notice.Transaction, out var transaction) && transaction.Term == notice.Term)
-        {
-            transaction.TryRollBack(notice.Failure!);
-        }
-    }
+    /// <summary>Rolls back a transaction whose write lock the leader has taken away.</summary>
+    public void OnLockLost(Guid transaction, Failure reason) => _transactions.GetValueOrDefault(transaction)?.TryRollBack(reason);
 
-    /// <summary>
-    /// Resumes the transactions of earlier terms at the current leader. That does not wait for their clients, because a new leader soon
-    /// executes the writes that have waited for their locks.
-    /// </summary>
-    /// <returns>The number of transactions that this or another thread has resumed there.</returns>
-    public int FollowLeader()
-    {
-        var resumedCount = 0;
-        foreach (var (_, transaction) in _transactions)
-        {
-            transaction.FollowLeader();
-            resumedCount += transaction.ResumedIn is { } term && term == leaderCalls.Current?.Term ? 1 : 0;
-        }
-
-        return resumedCount;
-    }
+    /// <summary>The leader's file has given a commit another effect than this node's, so one of the two may be wrong.</summary>
+    public void OnIrreproducible(string database) => suspect(database);
 
     /// <summary>Ends transactions that are past their deadline or whose token has ended. Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
+        runner.Sweep();
         foreach (var (_, transaction) in _transactions)
         {
-            if (authority.Check(transaction.Options.Caller) is { } refusal)
-            {
-                transaction.TryRollBack(Transaction.Refused(refusal));
-            }
-
-            transaction.FollowLeader();
-            transaction.ReportProgress();
+            transaction.EndIfRefused();
         }
 
         // The number of reading transactions of each database. Most sweeps do not need it.
@@ -189,9 +167,10 @@ internal sealed class TransactionRegistry(
             }
         }
 
-        // Whether a transaction uses what other clients of this node may lack. Only the leader knows of waiting writers.
+        // Whether other clients wait for a transaction, or may lack what it uses.
         bool IsInTheWay(Transaction transaction) =>
-            limits.IsCrowded(_transactions.Count, transaction.MemoryBytes)
+            transaction.IsAwaited
+            || limits.IsCrowded(_transactions.Count, transaction.MemoryBytes)
             || (
                 transaction.IsReading
                 && (readers ??= CountReaders()).GetValueOrDefault(transaction.Options.Database) > DatabaseOptions.SnapshotsMax / 4

@@ -29,7 +29,7 @@ internal sealed class BatchExecutor(
     RaftLoop raft,
     WriteScheduler scheduler,
     WriteQueue queue,
-    LeaderTransactions transactions,
+    LockTable locks,
     WriteAdmission admission,
     AppliedState applied,
     MemberDirectory directory,
@@ -48,9 +48,6 @@ internal sealed class BatchExecutor(
     /// </summary>
     private static readonly TimeSpan _overrunMax = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Statements may run on top of an entry that took at most this long.</summary>
-    private static readonly TimeSpan _repeatableMax = TimeSpan.FromMilliseconds(100);
-
     private readonly TimeProvider _time = options.Runtime.Time;
     private readonly EntrySeeds _seeds = new(options.Runtime);
 
@@ -65,7 +62,7 @@ internal sealed class BatchExecutor(
             return;
         }
 
-        var context = NewContext(TimeOfGroup(candidates));
+        var context = NewContext(candidates);
         try
         {
             Execute(worker, step, candidates, new(batch, applied.Rules, running), context);
@@ -110,10 +107,6 @@ internal sealed class BatchExecutor(
         var (batch, transaction) = (entry.Batch!, entry.Transaction!);
         instruments.EntryCommitted(_time.GetElapsedTime(batch.ProposedAt));
         EndSpans("replicate", entry, batch.ProposedAt);
-        foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
-        {
-            transactions.Committed(write.Command);
-        }
 
         var (started, assumedIndex) = (_time.GetTimestamp(), transaction.Context.Index);
         transaction.Renumber(entry.Index.Value);
@@ -169,26 +162,30 @@ internal sealed class BatchExecutor(
     }
 
     /// <summary>
-    /// If a batch consists of a group that can be committed, the time of that group; otherwise null. With a later time for their entry, the
-    /// later members and the heir would have to move on to that, and <c>RETURNING created_at</c> would have another result.
+    /// The earliest time for an entry, in milliseconds since 1970 UTC. Later writes must not get an earlier time than its transactions
+    /// have. A lock holder has its time from a leader; any other has it from its own node, whose clock may be wrong.
     /// </summary>
-    private long? TimeOfGroup(List<QueuedWrite> candidates) =>
-        candidates[0].Command is { Group: GroupPlace.First first } commit
-        && databases.PositionOf(commit.Lane) == first.Position
-        && candidates.TrueForAll(write => write.Command.LockHolder == first.LockHolder)
-            ? commit.Interactive!.TimeMs
-            : null;
+    private long FindEarliestTime(List<QueuedWrite> candidates)
+    {
+        var earliestMs = databases.LastTimeMs;
+        foreach (var commit in candidates.Select(write => write.Command.Commit).OfType<CommitRequest>())
+        {
+            var timeMs = commit.Context.TimeMs;
+            earliestMs = timeMs > earliestMs && (commit.Lock is not null || clock.IsPlausible(timeMs)) ? timeMs : earliestMs;
+        }
+
+        return earliestMs;
+    }
 
     /// <summary>The context in which the writes of a new entry run.</summary>
-    /// <param name="timeMs">Its time, in milliseconds since 1970 UTC; null for now.</param>
     /// <remarks>
     /// Time and seed are part of the entry. If each node used its own, CURRENT_TIMESTAMP and random() would give every replica other rows.
     /// The index is only a guess, which is right unless other lanes write too; the commit corrects it.
     /// </remarks>
-    private EntryContext NewContext(long? timeMs) =>
+    private EntryContext NewContext(List<QueuedWrite> candidates) =>
         new(
             raft.CommitIndex.Next.Value,
-            timeMs ?? clock.Next(databases.LastTimeMs),
+            clock.Next(FindEarliestTime(candidates)),
             _seeds.Next(),
             disks.Scale(options.Writes.ChangesBytesMax),
             disks.RememberedBytesMax,
@@ -241,13 +238,13 @@ internal sealed class BatchExecutor(
         {
             if (((operation as DropDatabaseOperation)?.Name ?? (operation as LoadDatabaseOperation)?.Name) is { } gone)
             {
-                transactions.DatabaseGone(gone);
+                locks.DatabaseGone(gone);
             }
 
             instruments.BatchExecuted(batch.Succeeded.Count, _time.GetElapsedTime(batch.BegunAt));
-            foreach (var (write, _) in batch.Succeeded.Where(s => s.Write.Command.Interactive is not null))
+            if (batch.Succeeded[0].Write.Command.Commit is { Lock: { } returned, KeepsLock: false })
             {
-                transactions.Committing(write.Command);
+                locks.Release(returned);
             }
 
             Propose(worker, batch, context);
@@ -357,14 +354,14 @@ internal sealed class BatchExecutor(
 
         var rights = admission.RightsOf(write, run);
 
-        // A member of a group cannot be executed alone later, and is known to be short.
-        var isShortened = write.Command is { Operation: null, Group: null } && limit > urgent.Remaining + _overrunMax;
+        // The commit of a lock holder could not be executed later, and only its own group waits for it.
+        var isShortened = write.Command is { Operation: null, Commit: null or { Lock: null } } && limit > urgent.Remaining + _overrunMax;
         limit = isShortened ? new(Math.Clamp(urgent.Remaining.Ticks / 2, _overrunMax.Ticks / 2, WriteScheduler.LongWrite.Ticks)) : limit;
         var started = _time.GetTimestamp();
         WriteOutcome outcome;
         try
         {
-            outcome = write.Command.Interactive is null
+            outcome = write.Command.Commit is null
                 ? ExecuteWrite(write.Command, batch, rights, limit)
                 : ExecuteCommit(ref write, run, rights, limit);
         }
@@ -403,50 +400,22 @@ internal sealed class BatchExecutor(
     /// <param name="write">The commit from the client's node. It receives the statements.</param>
     private WriteOutcome ExecuteCommit(ref QueuedWrite write, BatchRun run, WriteRights rights, TimeSpan limit)
     {
-        var (commit, entry, deadline) = (write.Command, run.Batch.Transaction, _time.DeadlineAfter(limit));
-        if (commit.Group is { } place && !IsNext(place, run.Batch))
+        var (request, deadline) = (write.Command.Commit!, _time.DeadlineAfter(limit));
+        var journal = TransactionJournal.Of(request);
+        if ((run.Batch.Refusal ?? Check(request, journal, write.Command.Caller, run.Batch, rights, limit)) is { } failure)
         {
-            return new WriteOutcome.Failed(
-                run.Batch.Refusal ?? (write.IsSuccessor ? TransactionJournal.PredecessorLost : TransactionJournal.Overtaken)
-            );
+            // Its node lets that statement wait next time.
+            return new WriteOutcome.Failed(journal.ConflictPosition is { } position ? failure with { StatementIndex = position } : failure);
         }
 
-        using var rows = options.Transactions.Memory.Open(commit.Caller.Share);
-        var failure = transactions.Find(commit, out var content)
-            ?? entry?.Writer.Confirm(
-                content!,
-                rights with
-                {
-                    MayChangeSchema = true,
-                    ResultBytesMax = options.Transactions.ResultBytesMax,
-                    ResultMemory = rows,
-                },
-                limit
-            );
-        if (content is not null)
+        var commit = write.Command with
         {
-            transactions.CommitExecuted(commit, failure);
-        }
-
-        if ((content is null || failure is null) && transactions.TryCommitWithoutWrites(commit))
-        {
-            return new WriteOutcome.Duplicate([], entry?.Previous ?? 0);
-        }
-
-        if (failure is not null)
-        {
-            return new WriteOutcome.Failed(failure);
-        }
-
-        commit = commit with
-        {
-            Statements = content!.LoggedStatements,
-            Interactive = content.Context,
-            WithoutForeignKeys = content.Rules.WithoutForeignKeys,
+            Statements = journal.LoggedStatements,
+            Interactive = journal.Context,
+            WithoutForeignKeys = request.Rules.WithoutForeignKeys,
         };
-        write = write with { Command = commit, Master = content.Master };
-        rights = rights with { Expected = content.Effect, MayChangeSchema = run.Rules.MayChangeSchema(write.SchemaNode, commit.Client) };
-        var outcome = ExecuteWrite(commit, run.Batch, rights, deadline.Remaining);
+        write = write with { Command = commit };
+        var outcome = ExecuteWrite(commit, run.Batch, rights with { Expected = journal.Effect }, deadline.Remaining);
 
         // Another transaction had the same statements. The results that this one's client has seen are not committed.
         return outcome is WriteOutcome.Duplicate { Index: var index }
@@ -460,14 +429,41 @@ internal sealed class BatchExecutor(
             : outcome;
     }
 
-    /// <summary>
-    /// Whether a member of a group would be committed on exactly the content that it has seen. Comparing its own results is not enough. The
-    /// members that wrote nothing are not sent here, and trust that the commit before them proves that their content has existed.
-    /// </summary>
-    private bool IsNext(GroupPlace place, ExecutedBatch batch) =>
-        place is GroupPlace.First first
-            ? batch.Succeeded.Count == 0 && databases.PositionOf(batch.Scope.Lane) == first.Position
-            : batch.Succeeded.LastOrDefault().Write?.Command.Interactive?.Transaction == ((GroupPlace.Successor)place).Predecessor;
+    /// <summary>Checks that a transaction would have the results that its client saw, if it were the batch's next write.</summary>
+    /// <returns>Why it cannot be committed, or null.</returns>
+    private Failure? Check(
+        CommitRequest commit,
+        TransactionJournal journal,
+        Caller caller,
+        ExecutedBatch batch,
+        WriteRights rights,
+        TimeSpan limit
+    )
+    {
+        var (name, entry) = (batch.Scope.Lane, batch.Transaction!);
+        var isAtItsPlace = commit.Predecessor is { } predecessor
+            ? batch.Succeeded is [.., { Write.Command.Commit: { } last }]
+                && (last.Context.Transaction, last.Lock) == (predecessor, commit.Lock)
+            : batch.Succeeded.Count == 0 && databases.PositionOf(name) <= commit.Position;
+        var refusal =
+            isAtItsPlace ? null
+            : commit.Predecessor is not null ? TransactionJournal.PredecessorLost
+            : TransactionRunner.FindLoss(databases, name, journal, isOvertaken: journal.IsPinned);
+        journal.Protocol = entry.Context.Protocol;
+        if (journal.Context.TimeMs > entry.Context.TimeMs)
+        {
+            journal.MoveTo(entry.Context.TimeMs);
+        }
+
+        if (refusal is not null || (isAtItsPlace && !journal.MustCompare))
+        {
+            return refusal;
+        }
+
+        using var rows = options.Transactions.Memory.Open(caller.Share);
+        rights = rights with { MayChangeSchema = true, ResultBytesMax = options.Transactions.ResultBytesMax, ResultMemory = rows };
+        return entry.Writer.Confirm(journal, rights, limit);
+    }
 
     /// <summary>Proposes the writes of a batch that have succeeded.</summary>
     private void Propose(Worker worker, ExecutedBatch batch, EntryContext context)
@@ -494,8 +490,6 @@ internal sealed class BatchExecutor(
             batch.Transaction = null;
         }
 
-        batch.AllowsStatements =
-            batch.Transaction is { Writer.MayShareCommit: true } && _time.GetElapsedTime(batch.BegunAt) <= _repeatableMax;
         raft.Propose(batch.Term, LogCommandCodec.Encode(content), Open(worker, batch));
     }
 
@@ -603,7 +597,6 @@ internal sealed class BatchExecutor(
     /// <summary>Fails a write at once. Its repetitions get the same answer.</summary>
     private void Refuse(QueuedWrite write, Term term, Failure failure)
     {
-        transactions.Refused(write.Command);
         queue.Refuse(write.Command.Id, failure, term);
         send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, term, failure));
     }

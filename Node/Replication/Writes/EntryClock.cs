@@ -8,6 +8,11 @@ namespace DistDb.Node.Replication.Writes;
 /// <summary>The time of new log entries: the median of the voters' clocks (<see cref="ClockSkewLimiter"/>).</summary>
 internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTransport transport, TimeProvider time)
 {
+    /// <summary>
+    /// The results of <see cref="Read"/> on two sound nodes differ by at most this, because they hear the clocks with delays.
+    /// </summary>
+    public const long SkewMaxMs = 1000;
+
     private readonly ClockSkewLimiter _clocks = new();
     private readonly Lock _lock = new();
 
@@ -17,6 +22,22 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     /// <summary>The time for the next entry, in milliseconds since 1970 UTC. Thread safe.</summary>
     /// <param name="lastMs">The last entry's time; the result is not earlier.</param>
     public long Next(long lastMs)
+    {
+        var others = FindOtherVoters();
+        lock (_lock)
+        {
+            return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, time.GetTickMs());
+        }
+    }
+
+    /// <summary>Like <see cref="Next"/>, on any node, and without an effect on later entries.</summary>
+    public long Read(long lastMs) =>
+        Math.Max(lastMs, _clocks.Median(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), FindOtherVoters(), time.GetTickMs()));
+
+    /// <summary>Whether a time from another node is not too far ahead.</summary>
+    public bool IsPlausible(long timeMs) => timeMs <= Read(0) + SkewMaxMs;
+
+    private NodeId[] FindOtherVoters()
     {
         NodeId[] others = [.. directory.Membership.Voters.Where(v => v != self)];
         foreach (var voter in others.Where(v => !_clocks.Knows(v)))
@@ -28,9 +49,6 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
             }
         }
 
-        lock (_lock)
-        {
-            return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, time.GetTickMs());
-        }
+        return others;
     }
 }

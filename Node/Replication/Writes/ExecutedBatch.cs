@@ -35,9 +35,6 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
     /// <summary>Why the database cannot be written at all, or null.</summary>
     public Failure? Refusal { get; set; }
 
-    /// <inheritdoc cref="OpenEntry.AllowsStatements"/>
-    public bool AllowsStatements { get; set; }
-
     /// <summary>All writes, those of each node in their order.</summary>
     public IEnumerable<QueuedWrite> Writes =>
         Succeeded.Select(s => s.Write).Concat(Unlogged.Select(u => u.Write)).OrderBy(write => write.Command.Id.Sequence);
@@ -54,7 +51,6 @@ internal sealed class ExecutedBatch(EntryScope scope, Term term, long begunAt)
         )
         {
             Batch = this,
-            AllowsStatements = AllowsStatements,
             Transaction = Transaction,
             IsFinal = Succeeded.Count > 0 && !mayRejectCommit && Succeeded.TrueForAll(s => s.Write.Command.IsPlain),
         };

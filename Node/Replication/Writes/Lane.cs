@@ -51,10 +51,7 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>Whether one of its interactive transactions has a request, or has ended.</summary>
     public bool HasTransactionWork { get; set; }
 
-    /// <summary>Whether statements ran on top of its last entry. Some may have been postponed until that is closed.</summary>
-    public bool HasPostponedWork { get; set; }
-
-    /// <summary>Whether statements have run without an entry since its last batch. Then writes come first.</summary>
+    /// <summary>Whether statements have run since its last batch. Then writes come first.</summary>
     public bool HasTransacted { get; set; }
 
     /// <summary>Whether it may still have to answer clients for entries of an earlier term than the last committed one.</summary>

@@ -8,13 +8,13 @@ using DistDb.Node.Transport;
 
 namespace DistDb.Node.Replication.Writes;
 
-/// <summary>Where the writes and transactions of all nodes arrive at the leader, and wait for their lanes. Thread safe.</summary>
+/// <summary>Where the writes and lock requests of all nodes arrive at the leader, and wait for their lanes. Thread safe.</summary>
 /// <param name="send">Sends a message to a node, which may be this one.</param>
 internal sealed class LeaderWrites(
     RaftStorage log,
     WriteQueue queue,
     WriteScheduler scheduler,
-    LeaderTransactions transactions,
+    LockTable locks,
     ResumptionWait resumptions,
     Action<NodeId, PeerMessage> send,
     Authority authority,
@@ -28,34 +28,23 @@ internal sealed class LeaderWrites(
     /// <summary>Queues a write, or a group of commits, if this node is the leader and has not received it before.</summary>
     public void Enqueue(ForwardedWrite write)
     {
-        if (write.Command.Group is not null)
+        if (write.Successors.Count > 0)
         {
             var refusals = queue.EnqueueGroup([Receive(write), .. write.Successors.Select(Receive)]);
             scheduler.TransactionChanged(write.Command.Lane, hasWork: false);
-            if (refusals.Exists(refusal => refusal.Id == write.Command.Id))
-            {
-                transactions.Refused(write.Command);
-            }
-
             refusals.ForEach(refusal => send(new(refusal.Id.Node), refusal));
         }
         else if (scheduler.Enqueue(Receive(write)) is { } refusal)
         {
-            transactions.Refused(write.Command);
             send(new(write.Command.Id.Node), new WriteRefused(write.Command.Id, write.Term, refusal));
         }
     }
 
-    /// <inheritdoc cref="LeaderTransactions.Receive"/>
-    public void Enqueue(NodeId from, TransactionRequest request)
+    /// <inheritdoc cref="LockTable.Receive"/>
+    public void Enqueue(NodeId from, LockRequest request)
     {
-        if (!request.AnnouncesResumptions)
-        {
-            transactions.Receive(
-                from,
-                request.Start is { AsOf: null } start ? request with { Start = start with { AsOf = log.LastIndex.Value } } : request
-            );
-        }
+        var asOf = log.LastIndex.Value;
+        locks.Receive(from, request.Target is { AsOf: null } target ? request with { Target = target with { AsOf = asOf } } : request);
 
         // Only now, so that a lock holder has its place in the queue before the waiting writers may run.
         resumptions.Received(from, request);
@@ -64,19 +53,13 @@ internal sealed class LeaderWrites(
     /// <inheritdoc cref="WriteScheduler.LeadershipChanged"/>
     public void LeadershipChanged(Leadership leadership)
     {
-        if (!leadership.IsLeader)
-        {
-            // First, or a statement that the scheduler interrupts would tell its node that the transaction is over.
-            transactions.Lead(term: null);
-        }
-
         resumptions.LeadershipChanged(leadership);
         scheduler.LeadershipChanged(leadership);
-        transactions.Lead(leadership.IsLeader ? leadership.Term : null);
+        locks.Lead(leadership.IsLeader ? leadership.Term : null);
     }
 
     /// <summary>On the leader, the writes and transactions that wait or run.</summary>
-    public IEnumerable<ActivityItem> List() => queue.List().Concat(transactions.List());
+    public IEnumerable<ActivityItem> List() => queue.List().Concat(locks.List());
 
     /// <inheritdoc cref="WriteQueue.Cancel"/>
     public bool Cancel(string id) => queue.Cancel(id);
@@ -88,8 +71,7 @@ internal sealed class LeaderWrites(
     public void Sweep()
     {
         resumptions.Sweep();
-        var mayAuthorize = scheduler.MayAuthorize;
-        var ended = mayAuthorize ? queue.RefuseEnded(authority.Check) : [];
+        var ended = scheduler.MayAuthorize ? queue.RefuseEnded(authority.Check) : [];
         var isStalled = disks.Room.IsStalled;
         foreach (var (id, term, failure) in ended.Concat(scheduler.Sweep(log.EntryBytes, isStalled, retention.TailBytes)))
         {
@@ -98,18 +80,17 @@ internal sealed class LeaderWrites(
             send(new(id.Node), new WriteRefused(id, term, full ?? failure));
         }
 
-        transactions.Sweep(mayAuthorize);
+        locks.Sweep();
     }
 
-    /// <summary>Notes the arrival of a write, and returns the form in which it is queued.</summary>
-    private ForwardedWrite Receive(ForwardedWrite write)
-    {
-        if (write.Command.Interactive is not null)
-        {
-            transactions.CommitArrived(write.Command, TimeSpan.FromMilliseconds(write.RemainingMs));
-        }
-
+    /// <summary>The form in which a write is queued.</summary>
+    private ForwardedWrite Receive(ForwardedWrite write) =>
         // While it waits, its database may be dropped, and the name given to another tenant.
-        return write.Command.AsOf is null ? write with { Command = write.Command with { AsOf = log.LastIndex.Value } } : write;
-    }
+        write.Command.AsOf
+            is null
+            ? write with
+            {
+                Command = write.Command with { AsOf = log.LastIndex.Value },
+            }
+            : write;
 }

@@ -67,11 +67,6 @@ internal sealed class OpenEntry(
     /// <summary>Whether clients may be answered before the SQLite commit, because that cannot change their results .</summary>
     public bool IsFinal { get; init; }
 
-    /// <summary>
-    /// Whether statements of interactive transactions may run on top of it. They can roll it back, so it must be cheap to execute again.
-    /// </summary>
-    public bool AllowsStatements { get; init; }
-
     /// <summary>Whether the proposal was rejected, so that no log contains it.</summary>
     public bool IsRefused { get; private set; }
 

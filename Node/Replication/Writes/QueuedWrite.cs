@@ -16,19 +16,14 @@ internal sealed record QueuedWrite(
     ActivityContext Trace = default
 )
 {
-    /// <summary>
-    /// If this is not a write but a place in the queue, the interactive transaction that gets the write lock there; otherwise null.
-    /// </summary>
-    public LeaderTransaction? LockRequester { get; init; }
+    /// <summary>If this is not a write but a place in the queue, the write lock that is granted there; otherwise null.</summary>
+    public TableLock? LockRequester { get; init; }
 
     /// <summary>Whether it is a commit that must be in the same entry as the one before it.</summary>
-    public bool IsSuccessor => Command.Group is GroupPlace.Successor;
-
-    /// <summary>For a commit: the master if a statement of the transaction was sent to it. Otherwise null.</summary>
-    public int? Master { get; init; }
+    public bool IsSuccessor => Command.Commit?.Predecessor is not null;
 
     /// <summary>The node that must be the master if the write changes the schema.</summary>
-    public int SchemaNode => Master ?? Command.Id.Node;
+    public int SchemaNode => Command.Commit?.Master ?? Command.Id.Node;
 
     /// <summary>When it has reached the leader, as a timestamp.</summary>
     public long ArrivedAt { get; init; }

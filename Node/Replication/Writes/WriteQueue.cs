@@ -134,18 +134,6 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 refused.AddRange(Enqueue(commit) is { } failure ? [new(commit.Command.Id, commit.Term, failure)] : []);
             }
 
-            // The open member has seen the rows of the group and no others, so it could not continue after another client's write.
-            if (
-                commits[0].Command is { Group: GroupPlace.First(var holder, _, { } heir), Lane: var name }
-                && _lanes.GetValueOrDefault(name) is { } lane
-                && lane.LockHolder?.Id == holder
-                && lane.Find(write => write.LockRequester?.Id == heir) is { } place
-            )
-            {
-                lane.Remove(place);
-                lane.PutBack(place.Value);
-            }
-
             return refused;
         }
     }
@@ -192,11 +180,10 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         return true;
     }
 
-    /// <summary>Queues a transaction to wait for the write lock, unless this node no longer leads its term.</summary>
-    /// <param name="transaction">The transaction.</param>
-    /// <param name="term">The term of its request.</param>
-    /// <param name="isFirst">Whether it overtakes all that wait, because it has had the write lock before it was resumed.</param>
-    public void RequestLock(LeaderTransaction transaction, Term term, bool isFirst = false)
+    /// <summary>
+    /// Queues a request for the write lock, unless this node no longer leads its term. A resumed one overtakes all others.
+    /// </summary>
+    public void RequestLock(TableLock wanted, Term term)
     {
         lock (_lock)
         {
@@ -205,35 +192,43 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
                 return;
             }
 
-            var lane = LaneOf(transaction.Start.Database);
-            var place = new QueuedWrite(new WriteCommand { Database = transaction.Start.Database }, 0, default, 0)
+            var lane = LaneOf(wanted.Database);
+            var place = new QueuedWrite(new WriteCommand { Database = wanted.Database }, 0, default, 0)
             {
-                LockRequester = transaction,
+                LockRequester = wanted,
                 ArrivedAt = time.GetTimestamp(),
             };
-            (isFirst ? (Action<QueuedWrite>)lane.PutBack : lane.Add)(place);
+            (wanted.IsResumed ? (Action<QueuedWrite>)lane.PutBack : lane.Add)(place);
         }
     }
 
-    /// <summary>Grants the write lock to a transaction, and returns that transaction; null unless one is next in the lane.</summary>
-    public LeaderTransaction? GrantLock(string name)
+    /// <summary>Sets whether only resumed locks and their commits may leave a lane's queue.</summary>
+    public void Reserve(string name, bool isReserved)
     {
         lock (_lock)
         {
-            if (_lanes.GetValueOrDefault(name) is not { Next.LockRequester: { } transaction } lane)
+            var lane = LaneOf(name);
+            lane.IsReserved = isReserved;
+            Retire(name, lane);
+        }
+    }
+
+    /// <summary>Grants the write lock to a request, and returns that request; null unless one is next in the lane.</summary>
+    public TableLock? GrantLock(string name)
+    {
+        lock (_lock)
+        {
+            if (_lanes.GetValueOrDefault(name) is not { Next.LockRequester: { } granted } lane)
             {
                 return null;
             }
 
             lane.Remove(lane.Writes.First!);
-            lane.LockHolder = transaction;
+            lane.LockHolder = granted;
 
-            // The commit of a resumed transaction may be here already, behind writes that must now wait for it.
-            var commits = transaction.Stage.Request?.Resumption is null
-                ? []
-                : lane.RemoveAll(write => write.Command.LockHolder == transaction.Id);
-            commits.ForEach(lane.Add);
-            return transaction;
+            // The commit of a resumed lock may be here already, behind writes that must now wait for it.
+            (granted.IsResumed ? lane.RemoveAll(write => write.Command.Commit?.Lock == granted.Id) : []).ForEach(lane.Add);
+            return granted;
         }
     }
 
@@ -273,9 +268,13 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             return taken;
 
             // A member of a group would fail in a later batch. Its node limits the size of the group.
-            bool MayJoin(QueuedWrite next) =>
-                !(next.RunsAlone || taken[0].RunsAlone)
-                && (next.IsSuccessor || (taken.Count < options.BatchWritesMax && bytes + next.Bytes <= options.BatchBytesMax));
+            bool MayJoin(QueuedWrite next) => !(next.RunsAlone || taken[0].RunsAlone) && (next.IsSuccessor || HasRoomFor(next));
+
+            // The open member of a group continues after its entry, which must therefore have no other client's write.
+            bool HasRoomFor(QueuedWrite next) =>
+                taken[^1].Command.Commit is not { KeepsLock: true }
+                && taken.Count < options.BatchWritesMax
+                && bytes + next.Bytes <= options.BatchBytesMax;
         }
     }
 
@@ -376,35 +375,35 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         }
     }
 
-    /// <summary>Whether others wait for the write lock that a transaction holds.</summary>
-    public bool IsAwaited(LeaderTransaction transaction)
+    /// <summary>Whether others wait for a write lock that was granted.</summary>
+    public bool IsAwaited(TableLock held)
     {
         lock (_lock)
         {
-            return _lanes.GetValueOrDefault(transaction.Start.Database) is { Writes.Count: > 0 } lane && lane.LockHolder == transaction;
+            return _lanes.GetValueOrDefault(held.Database) is { Writes.Count: > 0 } lane && lane.LockHolder == held;
         }
     }
 
-    /// <summary>Releases a transaction's write lock, or ends its wait for it.</summary>
-    public void ReleaseLock(LeaderTransaction transaction)
+    /// <summary>Releases a write lock, or ends the wait for it.</summary>
+    public void ReleaseLock(TableLock ended)
     {
         lock (_lock)
         {
-            if (!_lanes.TryGetValue(transaction.Start.Database, out var lane))
+            if (!_lanes.TryGetValue(ended.Database, out var lane))
             {
                 return;
             }
 
-            if (lane.LockHolder == transaction)
+            if (lane.LockHolder == ended)
             {
                 lane.LockHolder = null;
             }
-            else if (lane.Find(write => write.LockRequester == transaction) is { } node)
+            else if (lane.Find(write => write.LockRequester == ended) is { } node)
             {
                 lane.Remove(node);
             }
 
-            Retire(transaction.Start.Database, lane);
+            Retire(ended.Database, lane);
         }
     }
 
@@ -511,7 +510,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
     private string? FindBlocker(string name) =>
         _running.GetValueOrDefault(name)?.Current is { } write ? ActivityId.Of(write)
-        : _lanes.GetValueOrDefault(name)?.LockHolder is { } holder ? ActivityId.OfTransaction(holder.Origin.Value, holder.Id)
+        : _lanes.GetValueOrDefault(name)?.LockHolder is { } holder ? holder.ActivityId
         : null;
 
     private LaneQueue LaneOf(string name) => _lanes.GetValueOrDefault(name) ?? (_lanes[name] = new());
@@ -525,7 +524,7 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
 
     private void Retire(string name, LaneQueue lane)
     {
-        if (lane is { Writes.Count: 0, LockHolder: null })
+        if (lane is { Writes.Count: 0, LockHolder: null, IsReserved: false })
         {
             _lanes.Remove(name);
         }
@@ -538,8 +537,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         /// <summary>The writes, and the places of transactions that wait for the write lock.</summary>
         public LinkedList<QueuedWrite> Writes { get; } = new();
 
-        /// <summary>The transaction that has the write lock, or null.</summary>
-        public LeaderTransaction? LockHolder
+        /// <summary>The write lock that was granted, or null.</summary>
+        public TableLock? LockHolder
         {
             get;
             set => (field, ExpiredWait) = (value, default);
@@ -548,10 +547,13 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         /// <summary>The longest time that a write has waited in vain for the current lock holder.</summary>
         public TimeSpan ExpiredWait { get; private set; }
 
+        /// <inheritdoc cref="Reserve"/>
+        public bool IsReserved { get; set; }
+
         public bool HasTransactions => LockHolder is not null || _transactionCount > 0;
 
         /// <summary>The first write or lock request, unless it must wait for the lock holder.</summary>
-        public QueuedWrite? Next => Writes.First?.Value is { } first && (LockHolder is null || ReleasesLock(first)) ? first : null;
+        public QueuedWrite? Next => Writes.First?.Value is { } first && MayLeave(first) ? first : null;
 
         public void NoteExpired(TimeSpan wait) => ExpiredWait = LockHolder is not null && wait > ExpiredWait ? wait : ExpiredWait;
 
@@ -559,11 +561,14 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         public void Add(QueuedWrite write) => Insert(write, before: ReleasesLock(write) ? Find(other => !ReleasesLock(other)) : null);
 
         /// <summary>
-        /// Adds a write at the front, but behind the commits that it must wait for. Resumed transactions keep the order in which they had
-        /// the lock, because the earlier one may still be waiting for the result of its commit.
+        /// Adds a write at the front, but behind the commits that it must wait for. A write that is put back also stays behind resumed
+        /// locks.
         /// </summary>
         public void PutBack(QueuedWrite write) =>
-            Insert(write, ReleasesLock(write) ? Writes.First : Find(other => !ReleasesLock(other) && !IsResumedBefore(other, write)));
+            Insert(
+                write,
+                ReleasesLock(write) ? Writes.First : Find(other => !ReleasesLock(other) && other.LockRequester?.IsResumed != true)
+            );
 
         /// <summary>Removes some writes, and returns them in their order.</summary>
         public List<QueuedWrite> RemoveAll(Func<QueuedWrite, bool> which)
@@ -595,16 +600,12 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
             return node;
         }
 
-        /// <summary>The heir of a group comes last, because one of the others may be about to commit that group.</summary>
-        private static bool IsResumedBefore(QueuedWrite first, QueuedWrite second) =>
-            (PointOf(first), PointOf(second)) is ({ } one, { } other)
-            && (other.FollowsGroup || (!one.FollowsGroup && one.Context.TimeMs <= other.Context.TimeMs));
-
-        private static ResumePoint? PointOf(QueuedWrite write) => write.LockRequester?.Stage.Request?.Resumption?.Point;
-
         private static bool IsOfTransaction(QueuedWrite write) => write.LockRequester is not null || write.Command.Interactive is not null;
 
-        private bool ReleasesLock(QueuedWrite write) => LockHolder is not null && write.Command.LockHolder == LockHolder.Id;
+        private bool ReleasesLock(QueuedWrite write) => LockHolder is not null && write.Command.Commit?.Lock == LockHolder.Id;
+
+        private bool MayLeave(QueuedWrite first) =>
+            LockHolder is not null ? ReleasesLock(first) : !IsReserved || first.LockRequester is { IsResumed: true };
 
         /// <param name="before">The write that follows it; null to add it at the end.</param>
         private void Insert(QueuedWrite write, LinkedListNode<QueuedWrite>? before)

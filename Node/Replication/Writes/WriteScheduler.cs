@@ -164,12 +164,7 @@ internal sealed class WriteScheduler
         {
             _membership = null;
             _discarded.Clear();
-            Interrupt(step => step is WriteStep.Execute or WriteStep.Transact);
-            foreach (var lane in _lanes.All)
-            {
-                // Transactions are resumed before their commits, and before the writes that could make them fail.
-                lane.HasTransacted = false;
-            }
+            Interrupt(step => step is WriteStep.Execute);
         }
 
         _leadership = leadership;
@@ -517,8 +512,7 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>A worker abandons its lane's open entry for a bad file or a bug. If it is committed, the lane gets it again.</summary>
-    /// <returns>That entry, or null.</returns>
-    public OpenEntry? Discard(Worker worker)
+    public void Discard(Worker worker)
     {
         OpenEntry? entry;
         using (Enter())
@@ -532,8 +526,6 @@ internal sealed class WriteScheduler
         {
             PutBack(entry);
         }
-
-        return entry;
     }
 
     /// <summary>Returns the <see cref="OpenEntry.Unsent"/> writes of an entry that was rolled back to the queue.</summary>
@@ -749,8 +741,7 @@ internal sealed class WriteScheduler
         )
         {
             var lane = node.Value;
-            var acceptsWrites = mayExecute && TakesWrites(lane.Name) && (_claims.Count == 0 || !IsClaimed(lane));
-            if (StepOf(lane, acceptsWrites, out var isWaiting) is { } step)
+            if (StepOf(lane, mayExecute && TakesWrites(lane.Name), out var isWaiting) is { } step)
             {
                 return step;
             }
@@ -783,8 +774,7 @@ internal sealed class WriteScheduler
 
         if (lane.Open is { } open)
         {
-            isWaiting = open.AllowsStatements && (lane.HasTransactionWork || _queue.LoadOf(lane.Name).IsLockRequestNext);
-            return Close(lane, open) ?? (isWaiting && mayExecute && !IsClosing ? new WriteStep.Transact(lane.Scope, open) : null);
+            return Close(lane, open);
         }
 
         isWaiting = true;
@@ -800,7 +790,8 @@ internal sealed class WriteScheduler
 
         if (lane.Backlog.TryPeek(out var next))
         {
-            if (lane.PostponedAt is { } at && _time.GetElapsedTime(at) < _postponementMax && _position.Applied.Next < next.Index)
+            var mayWait = !lane.HasTransactionWork && _position.Applied.Next < next.Index;
+            if (mayWait && lane.PostponedAt is { } at && _time.GetElapsedTime(at) < _postponementMax)
             {
                 return null;
             }
@@ -809,7 +800,7 @@ internal sealed class WriteScheduler
             return StepOfBacklog(lane, next);
         }
 
-        var hasStatements = lane.HasTransactionWork || lane.HasPostponedWork;
+        var hasStatements = lane.HasTransactionWork;
         if (!_leadership.IsLeader)
         {
             isWaiting = hasStatements;
@@ -819,17 +810,19 @@ internal sealed class WriteScheduler
         }
 
         var load = lane == _lanes.Cluster ? default : _queue.LoadOf(lane.Name);
-        hasStatements |= load.IsLockRequestNext;
-        isWaiting = load.IsReady || hasStatements;
-        if (!isWaiting || !mayExecute || _resumptions.IsWaiting)
+        isWaiting = load.IsReady || load.IsLockRequestNext || hasStatements;
+        if (!isWaiting || (_claims.Count > 0 && IsClaimed(lane)))
         {
             return null;
         }
 
         // Statements and writes alternate, so that neither can starve.
-        if (hasStatements && !(load.IsReady && lane.HasTransacted))
+        mayExecute &= !_resumptions.IsWaiting;
+        var hasWrites = mayExecute && load.IsReady;
+        hasStatements |= mayExecute && load.IsLockRequestNext;
+        if (!hasWrites || (hasStatements && !lane.HasTransacted))
         {
-            return new WriteStep.Transact(lane.Scope);
+            return hasStatements ? new WriteStep.Transact(lane.Scope, MayGrant: mayExecute) : null;
         }
 
         if (!hasStatements && !load.HasTransactions && lane.Pacer.DelayOf(load.Count) is { Ticks: > 0 } delay)
@@ -878,13 +871,7 @@ internal sealed class WriteScheduler
         foreach (var held in step.Scope is null ? [] : _lanes.Of(step.Scope))
         {
             Invariant.Check(
-                held.Open is null
-                    || step
-                        is WriteStep.Commit
-                            or WriteStep.RollBack
-                            or WriteStep.Repair
-                            or WriteStep.SetAside
-                            or WriteStep.Transact { Entry: not null },
+                held.Open is null || step is WriteStep.Commit or WriteStep.RollBack or WriteStep.Repair or WriteStep.SetAside,
                 "an open entry has its file to itself"
             );
             held.Worker = worker;
@@ -903,8 +890,8 @@ internal sealed class WriteScheduler
             case WriteStep.Execute:
                 lane!.HasTransacted = false;
                 break;
-            case WriteStep.Transact(_, var open):
-                (lane!.HasTransactionWork, lane.HasPostponedWork, lane.HasTransacted) = (false, open is not null, open is null);
+            case WriteStep.Transact:
+                (lane!.HasTransactionWork, lane.HasTransacted) = (false, true);
                 lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
                 break;
             case WriteStep.Prepare or WriteStep.Replay:

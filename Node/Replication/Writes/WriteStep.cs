@@ -18,8 +18,8 @@ internal abstract record WriteStep(EntryScope? Scope)
     /// <summary>
     /// Execute the waiting statements of a database's interactive transactions, grant the write lock, or undo a transaction that has ended.
     /// </summary>
-    /// <param name="Entry">The lane's open entry, which <see cref="OpenEntry.AllowsStatements"/>; null if it has none.</param>
-    public sealed record Transact(EntryScope Scope, OpenEntry? Entry = null) : WriteStep(Scope);
+    /// <param name="MayGrant">Whether this node leads, and may execute writes in the lane.</param>
+    public sealed record Transact(EntryScope Scope, bool MayGrant = false) : WriteStep(Scope);
 
     /// <summary>As the leader, open and propose one of the first entries of a new cluster.</summary>
     public sealed record Form(Term Term) : WriteStep(EntryScope.All);

@@ -15,8 +15,8 @@ namespace DistDb.Node.Replication.Writes;
 internal sealed class WriteSteps(
     DatabaseSet databases,
     WriteScheduler scheduler,
-    LeaderTransactions transactions,
-    DelegatedLocks delegatedLocks,
+    LockTable locks,
+    TransactionRunner transactions,
     BatchExecutor batches,
     EntryApplier entries,
     DifferingEntries differing,
@@ -94,7 +94,7 @@ internal sealed class WriteSteps(
             errors.Contain(name, e);
             if (step is not (WriteStep.Compact or WriteStep.Execute))
             {
-                transactions.EntryDiscarded(scheduler.Discard(worker));
+                scheduler.Discard(worker);
             }
 
             switch (step)
@@ -126,9 +126,13 @@ internal sealed class WriteSteps(
             case WriteStep.Execute execute:
                 batches.Execute(worker, execute);
                 break;
-            case WriteStep.Transact(var scope, var open):
-                delegatedLocks.Run(scope!.Lane, open, worker.Interruption);
-                transactions.Run(scope.Lane, open, worker.Interruption);
+            case WriteStep.Transact(var scope, var mayGrant):
+                if (mayGrant)
+                {
+                    locks.Grant(scope!.Lane);
+                }
+
+                transactions.Run(scope!.Lane, worker.Interruption);
                 break;
             case WriteStep.Form(var term):
                 batches.Form(worker, term);
@@ -146,7 +150,6 @@ internal sealed class WriteSteps(
                 entries.Prepare(worker, entry);
                 break;
             case WriteStep.Commit({ Batch: not null } entry):
-                transactions.EntryDecided(entry.Scope.Lane);
                 batches.Commit(worker, entry);
                 break;
             case WriteStep.Commit(var entry):
@@ -155,7 +158,6 @@ internal sealed class WriteSteps(
             case WriteStep.RollBack(var entry):
                 scheduler.PutBack(entry);
                 entry.Transaction?.Rollback();
-                transactions.EntryDecided(entry.Scope.Lane);
                 break;
             case WriteStep.Repair(var request):
                 repair.SetAllAside(request.Reason);
@@ -197,8 +199,7 @@ internal sealed class WriteSteps(
 
     private void SetAside(Worker worker, RepairRequest request)
     {
-        transactions.EntryDiscarded(scheduler.Discard(worker));
-        transactions.DatabaseGone(request.Database);
+        scheduler.Discard(worker);
         repair.SetAside(request);
     }
 

@@ -1,7 +1,6 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Files;
-using DistDb.Node.Database.Writes;
 using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
@@ -21,9 +20,6 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
 
     private const string Read = "SELECT balance FROM account";
 
-    // Nothing can notice if a client writes back what it has read from the leader's file, as long as no other file was involved.
-    private bool _mayHaveSpread;
-
     /// <summary>The database.</summary>
     public string Name { get; } = $"account{cluster.NextNumber()}";
 
@@ -38,17 +34,14 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         [
             isForGroup ? PayInGroupAsync()
             : isLeader && Random.Next(3) == 0 ? PayOutAsync()
-            : Random.Pick(CopyAsync, ExportAsync, WriteBackAsync, WriteBackAsync, PayOutAsync)(),
+            : Random.Pick(CopyAsync, ExportAsync, PayOutAsync)(),
         ];
     }
 
     public override async Task CheckAsync()
     {
         var found = (await Cluster.QueryUntilDoneAsync(Name, "SELECT balance, (SELECT count(*) FROM payout) FROM account")).Rows.Rows[0];
-        Require(
-            found[0].Integer == 17 || _mayHaveSpread,
-            $"All nodes have stored the balance {found[0]} from the file of node {changed.Id}."
-        );
+        Require(found[0].Integer == 17, $"All nodes have stored the balance {found[0]} from the file of node {changed.Id}.");
         Require(found[1].Integer == 0, "A payout was stored without its debit, and without an alarm.");
     }
 
@@ -89,31 +82,9 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         await Cluster.PersistAsync(RandomCluster.Write(freeze with { Step = MoveStep.Cancel }));
     }
 
-    /// <summary>Reads the balance and stores it, and begins again at once after an error.</summary>
-    private async Task WriteBackAsync()
-    {
-        var process = Random.Pick(changed, Random.Pick(Cluster.Members)).Process!;
-        var options =
-            Random.Next(2) == 0 ? NewOptions() with { Mode = TransactionMode.Immediate } : NewOptions() with { LocksAtFirstWrite = true };
-        var isKnown = false;
-        for (var count = 0; count < 5; count++)
-        {
-            var (term, hasLed) = (changed.Node!.Monitor.View.Term, changed.Node.Topology.Leader == changed.Node.Id);
-            var result = await RunAsync(process, options, Read, read => $"UPDATE account SET balance = {read.Rows!.Rows[0][0].Integer}");
-            var failure = (result as WriteResult.NotDone)?.Failure;
-            _mayHaveSpread |= !isKnown && !TransactionJournal.IsDifference(failure) && (hasLed || changed.Node.Monitor.View.Term != term);
-            isKnown |= TransactionJournal.IsDifference(failure);
-            Cluster.Count($"changed balance written back: {(TransactionJournal.IsDifference(failure) ? "noticed" : "not noticed")}");
-            if (failure is null)
-            {
-                return;
-            }
-        }
-    }
-
     private async Task PayOutAsync() =>
         await RunAsync(
-            await Cluster.DrawProcessAsync(),
+            Random.Pick(changed.Process!, await Cluster.DrawProcessAsync()),
             NewOptions(),
             "UPDATE account SET balance = balance - 50 WHERE balance >= 50",
             debit => debit.RowsAffected > 0 ? "INSERT INTO payout VALUES (50)" : Read
@@ -128,8 +99,6 @@ internal sealed class ChangedBalance(RandomCluster cluster, SimulatedMachine cha
         const string Debit = "UPDATE account SET balance = balance - 50 WHERE balance >= 50";
         var options = NewOptions() with { Mode = TransactionMode.Immediate };
         await Task.WhenAll(
-            // The leader forms groups only while its transactions wait for each other.
-            RunAsync(changed.Process!, options, Read, _ => Read),
             RunAsync(changed.Process!, options, Read, _ => Debit),
             RunAsync(changed.Process!, options, Read, read => read.Rows!.Rows[0][0].Integer == 31 ? "INSERT INTO payout VALUES (50)" : Read)
         );

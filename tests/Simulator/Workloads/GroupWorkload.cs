@@ -12,7 +12,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Bursts of transactions on one node, which commit in groups (ADR 56). Most append a row with a unique number to a table, so each state of
+/// Bursts of transactions on one node, which commit in groups (ADR 61). Most append a row with a unique number to a table, so each state of
 /// that table has its own sum. Whatever a client may rely on must be a state that the final table has passed through: the reads of
 /// transactions that have ended without an error, the rows that a constraint error has revealed, and all reads outside of transactions.
 /// A lock holder that reads on another connection must see exactly the state before its own row (ADR 58).
@@ -64,10 +64,13 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
     {
         Cluster.Network.Sending += letter =>
         {
-            if (letter.Message is ForwardedWrite { Command.Group: GroupPlace.First first } group)
+            if (
+                letter.Message is ForwardedWrite { Command.Commit.KeepsLock: var keepsLock } group
+                && (keepsLock || group.Successors.Count > 0)
+            )
             {
                 Cluster.Count(
-                    $"group: {(group.Successors.Count > 0 ? "several commits" : "one commit")}{(first.Heir is null ? "" : ", heir")}"
+                    $"group: {(group.Successors.Count > 0 ? "several commits" : "one commit")}{(keepsLock ? ", open member" : "")}"
                 );
             }
         };
@@ -117,7 +120,7 @@ internal sealed class GroupWorkload(RandomCluster cluster, string database) : Wo
         });
         var error = (result as WriteResult.NotDone)?.Failure;
         Cluster.Judge(process, $"{member.Kind} {number}", error, [.. TransactionErrors, FailureCode.IdReused, FailureCode.Unauthorized]);
-        Require(!TransactionJournal.IsDifference(error), $"The transaction {number} has seen other data than the leader.");
+        Require(error != TransactionJournal.Irreproducible, $"The transaction {number} has seen other data than the leader.");
         _seen.AddRange(result is WriteResult.Done && seen is { } state ? [(state, $"The transaction {number} ({member.Kind})")] : []);
         _appended.Add((number, member.Kind is Kind.Read or Kind.RollBack ? Outcome.NotDone : OutcomeOf(result)));
         return result;

@@ -7,7 +7,7 @@ using static DistDb.Tests.Simulator.Workloads.GroupWorkload;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// A group of transactions (ADR 56) meets one fault at a difficult moment. During random faults, any transaction is allowed to fail. Here
+/// A group of transactions (ADR 61) meets one fault at a difficult moment. During random faults, any transaction is allowed to fail. Here
 /// there are no other faults, so most of them must succeed. <see cref="GroupWorkload"/> checks what they have seen.
 /// </summary>
 internal sealed class InterruptedGroup : Workload
@@ -125,7 +125,7 @@ internal sealed class InterruptedGroup : Workload
         async Task InterruptAsync()
         {
             waiting = _links.AppendAsync(other.Process!);
-            var late = Cluster.Network.Hold(letter => letter.From == leader.Id && letter.Message is TransactionRequest or ForwardedWrite);
+            var late = Cluster.Network.Hold(letter => letter.From == leader.Id && letter.Message is LockRequest or ForwardedWrite);
             await HandOverAsync(leader);
             await DelayAsync(0.2);
             late.Release();
@@ -141,7 +141,7 @@ internal sealed class InterruptedGroup : Workload
         // The last admin's token cannot be revoked, so one stays.
         await CreateTokenAsync(origin, TokenRole.Admin);
         var token = await CreateTokenAsync(origin, TokenRole.Write);
-        var commits = Cluster.Network.Hold(letter => letter.Message is ForwardedWrite { Command.Group: not null });
+        var commits = Cluster.Network.Hold(letter => letter.Message is ForwardedWrite { Command.Commit: not null });
         var last = new Member(Random.Pick(Kind.Duplicate, Kind.Append));
         var running = FormAsync(
             origin.Process!,
@@ -157,7 +157,7 @@ internal sealed class InterruptedGroup : Workload
     private async Task OvertakeAsync(SimulatedMachine origin, SimulatedMachine leader)
     {
         var held = Cluster.Network.Hold(letter =>
-            letter.From == origin.Id && letter.Message is ForwardedWrite or TransactionRequest { Resumption: not null }
+            letter.From == origin.Id && letter.Message is ForwardedWrite or LockRequest { IsResumption: true }
         );
         var running = FormAsync(origin.Process!, [new(Kind.AppendBlindly), new(Kind.Read), new(Kind.RollBack)]);
         await DelayAsync(0.1);
@@ -168,7 +168,8 @@ internal sealed class InterruptedGroup : Workload
     }
 
     /// <summary>
-    /// Another write reaches the new leader before a lock holder that has read on another connection. That is alone, or a group's heir.
+    /// Another write reaches the new leader before a lock holder that has read on another connection. That is alone, or the open member of
+    /// a group.
     /// </summary>
     private async Task OvertakeReaderAsync(SimulatedMachine origin, SimulatedMachine leader)
     {
@@ -177,9 +178,7 @@ internal sealed class InterruptedGroup : Workload
 
         async Task InterruptAsync()
         {
-            var held = Cluster.Network.Hold(letter =>
-                letter.From == origin.Id && letter.Message is TransactionRequest { Resumption: not null }
-            );
+            var held = Cluster.Network.Hold(letter => letter.From == origin.Id && letter.Message is LockRequest { IsResumption: true });
             await HandOverAsync(leader);
             await _links.AppendAsync(leader.Process!);
             held.Release();

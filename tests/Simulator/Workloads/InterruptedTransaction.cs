@@ -8,7 +8,7 @@ using DistDb.Tests.Checkers.Linearizability;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// A transaction meets a change of the leader, or the stop of its own node, at a difficult moment (ADR 55). During random faults, a
+/// A transaction meets a change of the leader, or the stop of its own node, at a difficult moment (ADR 61). During random faults, a
 /// transaction is always allowed to fail. Here there are no other faults, so only one outcome is right.
 /// </summary>
 /// <param name="cluster">The cluster, which is healthy and has at least three voters.</param>
@@ -66,7 +66,7 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
             await Cluster.PauseAsync(0.01);
             var isOvertaken = Random.Next(2) == 0;
             var requests = Cluster.Network.Hold(letter =>
-                letter.From == origin.Id && letter.Message is TransactionRequest request && !(isOvertaken && request.AnnouncesResumptions)
+                letter.From == origin.Id && letter.Message is LockRequest request && !(isOvertaken && request.Action == LockAction.Announce)
             );
             await HandOverAsync(leader);
             await DelayAsync(0.2);
@@ -118,7 +118,7 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
         WriteResult? restored = null;
         var result = await TransactAsync(origin.Process!, Immediate with { Mode = TransactionMode.Concurrent }, Increment, async () =>
         {
-            using var requests = Cluster.Network.Drop(letter => letter.Message is TransactionRequest);
+            using var requests = Cluster.Network.Drop(letter => letter.Message is LockRequest);
             await HandOverAsync(leader);
             restored = await backup.RestoreAsync(Cluster);
         });

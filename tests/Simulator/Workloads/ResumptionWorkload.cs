@@ -9,7 +9,7 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Slow transactions, so that most new leaders have to resume one (ADR 55). Each appends to a chain what it has seen of that chain. So the
+/// Slow transactions, so that most new leaders have to resume one (ADR 61). Each appends to a chain what it has seen of that chain. So the
 /// rows show whether the transactions were serializable, complete, and committed once, with the values that their clients were told.
 /// </summary>
 internal sealed class ResumptionWorkload(RandomCluster cluster) : Workload(cluster)
@@ -89,18 +89,17 @@ internal sealed class ResumptionWorkload(RandomCluster cluster) : Workload(clust
             var step = (refusal ?? await transaction!.BeginAsync(limit, default)) is { } failure
                 ? new StepOutcome(null, failure)
                 : await transaction!.RunAsync(RandomCluster.Sql(Count), limit, default);
-            var (seen, term) = (step.Result?.Rows!.Rows[0][0].Integer, transaction?.Term);
+            var (seen, term) = (step.Result?.Rows!.Rows[0][0].Integer, node.Monitor.View.Term);
             for (var count = Random.Next(1, 4); step.Failure is null && values.Count < count; )
             {
                 var sql = $"INSERT INTO chain VALUES ({number}, {seen + values.Count}, random()) RETURNING value";
                 step = await transaction!.RunAsync(RandomCluster.Sql(sql), limit, default);
                 values.AddRange(step.Result is { } inserted ? [inserted.Rows!.Rows[0][0].Integer] : []);
-                term ??= transaction!.Term;
                 await (values.Count == 1 && step.Failure is null ? inTheMiddle() : Task.CompletedTask);
             }
 
             var ended = step.Failure is null ? await transaction!.CommitAsync(limit, default) : new WriteResult.NotDone(step.Failure);
-            if (transaction?.Term > term)
+            if (node.Monitor.View.Term > term && values.Count > 0)
             {
                 Cluster.Count($"resumed transaction: {OutcomeOf(ended)}");
             }

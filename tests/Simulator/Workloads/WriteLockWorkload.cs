@@ -12,8 +12,8 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// Transactions that have the write lock, which the leader delegates to most nodes (ADR 53). Some lose it without a notice, some return it
-/// early, and some reach the leader with a wrong result. Each must see one state, and commit exactly what its client has seen.
+/// Transactions that have the write lock, on any node (ADR 61). Some lose it without a notice, and some reach the leader with a write that
+/// has another effect there. Each must see one state, and commit exactly what its client has seen.
 /// </summary>
 internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluster)
 {
@@ -25,8 +25,6 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
     // The transactions that should reach the leader with a wrong result, and whether they have.
     private readonly Dictionary<Guid, bool> _falsified = [];
 
-    // The transactions that have changed their leader. The next one gets the results that the client has really seen.
-    private readonly HashSet<Guid> _resumed = [];
     public override IReadOnlyList<string> Databases => [_database];
 
     public override IReadOnlyList<string> Schema => ["CREATE TABLE locked(value INTEGER NOT NULL)"];
@@ -47,21 +45,18 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
 
     private void OnSending(Letter letter)
     {
-        var (id, work) = letter.Message switch
+        foreach (var commit in letter.Message is ForwardedWrite first ? first.Successors.Prepend(first) : [])
         {
-            ForwardedWrite { Command: { Interactive: { } context } commit } => (context.Transaction, commit.Delegated),
-            TransactionRequest request => (request.Transaction, request.Delegated),
-            _ => default,
-        };
-        if (work?.Statements is List<SeenResult> { Count: > 0 } seen)
-        {
-            Cluster.Count($"delegated lock, returned with a {(letter.Message is ForwardedWrite ? "commit" : "statement")}");
-
             // This is how a file that silently differs looks to the leader. A changed file is usually repaired before its node gets a write
             // lock.
-            if (_falsified.TryGetValue(id, out var isFalsified) && !isFalsified)
+            if (
+                commit.Command.Commit is { Context.Transaction: var id, Steps: JournalStep[] steps }
+                && _falsified.TryGetValue(id, out var isFalsified)
+                && !isFalsified
+            )
             {
-                (seen[^1], _falsified[id]) = (seen[^1] with { Digest = 0 }, true);
+                var nothing = RandomCluster.Sql("DELETE FROM locked WHERE 0");
+                (steps[^1], _falsified[id]) = (new(nothing, Digest: 0, nothing, ContinuesRowid: false), true);
             }
         }
     }
@@ -89,9 +84,9 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
         }
 
         _falsified.Remove(id, out var isFalsified);
-        Require(!isFalsified || failure is not null || _resumed.Contains(id), "A transaction with a wrong result was committed.");
+        Require(!isFalsified || failure is not null, "A transaction with a wrong result was committed.");
         Require(
-            isFalsified || failure != TransactionJournal.Differs,
+            isFalsified || failure != TransactionJournal.Irreproducible,
             $"A transaction on node {process.Id} has seen other data than the leader."
         );
         Require(seen is not [_, var first, var second, ..] || first == second, $"A transaction on node {process.Id} has seen two states.");
@@ -128,7 +123,7 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
     {
         var limit = Cluster.RequestTimeout;
         using var notices = Cluster.Network.Drop(letter =>
-            letter.Message is TransactionReply { Number: TransactionReply.Unrequested } notice && notice.Transaction == transaction.Id
+            letter.To == node.Id.Value && letter.Message is LockReply { Failure.Code: FailureCode.TransactionLost }
         );
         if (Random.Next(8) == 0)
         {
@@ -137,24 +132,17 @@ internal sealed class WriteLockWorkload(RandomCluster cluster) : Workload(cluste
 
         // The first statement takes the write lock for a deferred transaction, and its result does not depend on the data.
         var failure = await transaction.BeginAsync(limit, isStatementNext: Random.Next(2) == 0, default);
-        var term = transaction.Term;
         failure ??= await ExecuteAsync("DELETE FROM locked WHERE 0");
-        term ??= transaction.Term;
         failure ??= await ExecuteAsync(Count);
 
         // A write that waits ends the transaction after its duration, and then changes this node's file.
         await (Random.Next(4) == 0 ? node.Writes.WriteAsync(OtherWrite, limit, null, default) : Cluster.PauseAsync(Random.Pick(0, 0.05)));
         failure ??= await ExecuteAsync(Count) ?? await ExecuteAsync("INSERT INTO locked VALUES (random()) RETURNING value");
-        if (Random.Next(4) == 0)
-        {
-            failure ??= (await transaction.RunAsync(RandomCluster.Sql("PRAGMA user_version"), limit, default)).Failure;
-        }
 
         // This write reaches the leader before the commit, and must wait for it.
         var overtaking = Random.Next(2) == 0 ? node.Writes.WriteAsync(OtherWrite, limit, null, default) : Task.CompletedTask;
         var committed = failure is null ? await transaction.CommitAsync(limit, default) : new WriteResult.NotDone(failure);
         transaction.Dispose();
-        _resumed.UnionWith(transaction.Term > term ? [transaction.Id] : []);
         await overtaking;
         return committed;
 

@@ -3,7 +3,7 @@ using DistDb.Data.Calls;
 
 namespace DistDb.Tests.Unit.Data;
 
-/// <summary>A transaction of a group (ADR 56) may have read rows that are never committed. Only its commit reveals that.</summary>
+/// <summary>A transaction of a group (ADR 61) may have read rows that are never committed. Only its commit reveals that.</summary>
 public sealed class TentativeRollbackTests : ICallTransport, IDisposable
 {
     private readonly DistDbConnection _connection;

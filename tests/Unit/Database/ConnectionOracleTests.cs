@@ -131,7 +131,7 @@ public sealed class ConnectionOracleTests : IDisposable
         _history.Add("-- interactive");
         var transaction = new TransactionJournal(
             new(Guid.Empty, TestDatabase.StartMs, (ulong)_random.Next()),
-            new() { IsConcurrent = true, HidesRowids = true }
+            new() { HidesRowids = true }
         );
         for (var count = _random.Next(1, 6); count > 0; count--)
         {

@@ -16,7 +16,7 @@ public sealed class ConnectionStateTests : IDisposable
     private const string SevenIds = "SELECT * FROM a, a b, a c, a d, a e, a f, a g";
 
     private readonly TestDatabase _database = new() { ChangesBytesMax = 1 << 20 };
-    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), new() { IsConcurrent = true });
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()));
 
     public static TheoryData<string> UnexecutedIndexes =>
         [CreateIndex, $"EXPLAIN QUERY PLAN {CreateIndex}", $"{CreateIndex}; SELECT 1", $"PRAGMA result_info('{CreateIndex}')"];
@@ -201,7 +201,7 @@ public sealed class ConnectionStateTests : IDisposable
     public void Unrelated_write_does_not_conflict_with_a_delete_from_an_r_tree()
     {
         _database.Do("CREATE TABLE t(a)", "CREATE VIRTUAL TABLE r USING rtree(id, low, high)", "INSERT INTO r VALUES (1, 2, 3), (2, 3, 4)");
-        var transaction = new TransactionJournal(new(Guid.NewGuid()), new() { IsConcurrent = true, HidesRowids = true });
+        var transaction = new TransactionJournal(new(Guid.NewGuid()), new() { HidesRowids = true });
         var delete = TestDatabase.Sql("DELETE FROM r WHERE id = 1") with { Counters = new(0, 0) };
         _database.Writer.Step(transaction, delete, new(MayChangeSchema: false), Timeout.InfiniteTimeSpan).Failure.Should().BeNull();
 

@@ -99,21 +99,15 @@ public sealed class DiskRoomTests : IDisposable
     }
 
     [Fact]
-    public void A_transaction_that_does_not_fit_ends_and_spares_the_entry_below_it()
+    public void A_transaction_that_does_not_fit_ends()
     {
         using var lane = new DiskScope(DiskUse.Essential);
-        var writer = _database.Writer;
-        writer.Begin(_database.NextEntry());
-        writer.Execute(_database.Command(Sql("INSERT INTO t VALUES (1)")), 0, new(true), Timeout.InfiniteTimeSpan);
+        _database.Do("INSERT INTO t VALUES (1)");
         var transaction = new TransactionJournal(new(Guid.NewGuid(), StartMs, 5));
         _otherBytes = 27 * MiB;
 
-        // A statement that is postponed for its time limit is rolled back like one that is refused.
-        var outcome = writer.Step(transaction, Sql("INSERT INTO t VALUES (zeroblob(20000000))"), new(true), Timeout.InfiniteTimeSpan);
-        writer.Commit();
-        outcome = outcome.IsPostponed
-            ? writer.Step(transaction, Sql("INSERT INTO t VALUES (zeroblob(20000000))"), new(true), Timeout.InfiniteTimeSpan)
-            : outcome;
+        var insert = Sql("INSERT INTO t VALUES (zeroblob(20000000))");
+        var outcome = _database.Writer.Step(transaction, insert, new(true), Timeout.InfiniteTimeSpan);
 
         (outcome.Failure?.Code, outcome.IsOver).Should().Be((FailureCode.DiskFull, true));
         _database.Value("SELECT sum(b) FROM t").Integer.Should().Be(1);

@@ -131,7 +131,6 @@ internal sealed class EffectScript : IDisposable
                 var rules = new TransactionRules
                 {
                     WithoutForeignKeys = options.Contains("no-foreign-keys"),
-                    IsConcurrent = true,
                     HidesIds = options.Contains("hides-ids"),
                     HidesRowids = options.Contains("hides-rowids"),
                 };

@@ -15,7 +15,7 @@ public sealed class TransactionRowidTests : IDisposable
     private static readonly WriteRights _rights = new(MayChangeSchema: false) { ResultBytesMax = 1000 };
 
     private readonly TestDatabase _database = new();
-    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), new() { IsConcurrent = true, HidesRowids = true });
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), new() { HidesRowids = true });
 
     public TransactionRowidTests() => _database.Do("CREATE TABLE t(a)", "CREATE TABLE child(parent)", "CREATE TABLE unrelated(a)");
 

@@ -11,7 +11,7 @@ public sealed class WriterStageTests : IDisposable
     private static readonly WriteRights _rights = new(MayChangeSchema: true);
 
     private readonly TestDatabase _database = new();
-    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()), new() { IsConcurrent = true });
+    private readonly TransactionJournal _transaction = new(new(Guid.NewGuid()));
 
     public WriterStageTests() => _database.Do("CREATE TABLE t(a UNIQUE)", "CREATE TABLE child(a REFERENCES t(a))");
 
@@ -19,19 +19,13 @@ public sealed class WriterStageTests : IDisposable
 
     public void Dispose() => _database.Dispose();
 
-    // The write would be rolled back together with the transaction, although it is in the log.
+    // It would see rows that may never be committed, and could roll them back although they are in the log.
     [Fact]
-    public void No_write_runs_on_top_of_an_interactive_transaction()
+    public void No_statement_of_a_client_runs_on_top_of_an_entry()
     {
         Writer.Begin(_database.NextEntry());
 
-        // On a busy machine, a statement on top of an entry can exceed its short time limit, and is then postponed.
-        while (!Writer.HasInteractiveTransaction)
-        {
-            Step("SELECT 1");
-        }
-
-        ShouldBeBugOfDatabase(() => Execute("INSERT INTO t VALUES (2)"), WriterStage.TransactionOnEntry);
+        ShouldBeBugOfDatabase(() => Step("SELECT 1"), WriterStage.Entry);
     }
 
     [Fact]

@@ -1,9 +1,6 @@
 using DistDb.Data.Core;
-using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
-using DistDb.Node.Transport;
 using DistDb.Tests.Support.Sql;
 using Microsoft.Extensions.Time.Testing;
 
@@ -79,12 +76,8 @@ public sealed class ConflictQueuesTests
         var transactions = new[] { first, second }
             .Select(value =>
             {
-                var start = new TransactionStart("main", Caller.Node, new() { HidesIds = hidesIds }, null);
-                var transaction = new LeaderTransaction(Guid.NewGuid(), new(0), start, new MemoryBudget(0).Open())
-                {
-                    RequestDeadline = _time.DeadlineAfter(TimeSpan.FromSeconds(5)),
-                };
-                _queues.Join(transaction, TestDatabase.Sql(sql, SqlValue.From(value)));
+                var transaction = new LaneTransaction(new() { HidesIds = hidesIds }, new(new(Guid.NewGuid())));
+                _queues.Join(transaction, TestDatabase.Sql(sql, SqlValue.From(value)), _time.DeadlineAfter(TimeSpan.FromSeconds(5)));
                 return transaction;
             })
             .ToList();

@@ -70,7 +70,7 @@ public sealed class VerificationScheduleTests
     public void Only_the_databases_that_differed_are_compared_again_until_all_are_equal()
     {
         var undecided = Result(first: 20, ComparisonVerdict.Undecided) with { Outcome = VerificationOutcome.NoMajority };
-        undecided = undecided with { Nodes = [.. undecided.Nodes, new(new(2), IsVoter: true, ComparisonVerdict.Undecided, null, null)] };
+        undecided = undecided with { Nodes = [.. undecided.Nodes, new(new(2), ComparisonVerdict.Undecided, null, null)] };
 
         _schedule.OnCompared("a", undecided, isOfContent: true);
         _schedule.OnVerified(undecided, isOfContent: true, _ => true, 0);
@@ -207,15 +207,7 @@ public sealed class VerificationScheduleTests
     }
 
     private static VerificationResult Result(long first, ComparisonVerdict health) =>
-        new(
-            new(first),
-            _start,
-            TimeSpan.Zero,
-            Repairs: true,
-            VerificationOutcome.Equal,
-            [new(_self, IsVoter: true, health, null, null)],
-            []
-        )
+        new(new(first), _start, TimeSpan.Zero, Repairs: true, VerificationOutcome.Equal, [new(_self, health, null, null)], [])
         {
             Scope = VerificationScope.All,
             FirstIndex = new(first),

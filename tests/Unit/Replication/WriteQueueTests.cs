@@ -1,5 +1,4 @@
 using DistDb.Node.Commands;
-using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
@@ -143,12 +142,12 @@ public sealed class WriteQueueTests
     }
 
     [Fact]
-    public void The_byte_limit_includes_the_statements_of_a_delegated_lock()
+    public void The_byte_limit_includes_the_journal_of_a_commit()
     {
         var (queue, commit) = (Create(new() { PendingBytesMax = 10_000 }), Write(0));
-        DelegatedWork work = new([new(TestDatabase.Sql(new string(' ', 50_000)), Digest: 0)], SpentMs: 0, Master: null);
+        var journal = Journal(new JournalStep(TestDatabase.Sql(new string(' ', 50_000)), Digest: 0, Logged: null, ContinuesRowid: false));
 
-        queue.Enqueue(commit with { Command = commit.Command with { Delegated = work } }).Should().BeNull();
+        queue.Enqueue(commit with { Command = commit.Command with { Commit = journal } }).Should().BeNull();
 
         queue.Enqueue(Write(1)).Should().Match<Failure>(failure => failure != null && failure.Code == FailureCode.Overloaded);
     }
@@ -186,7 +185,12 @@ public sealed class WriteQueueTests
         Take(queue, "other").Should().Equal([4], "other databases do not wait");
         queue.LoadOf("main").Should().Be((3, false, false, true));
         var commit = Write(1);
-        queue.Enqueue(commit with { Command = commit.Command with { Interactive = new(first.Id) } });
+        queue.Enqueue(
+            commit with
+            {
+                Command = commit.Command with { Interactive = new(first.Id), Commit = Journal() with { Lock = first.Id } },
+            }
+        );
         Take(queue).Should().Equal([5], "the commit is its own");
         queue.ReleaseLock(first);
         Take(queue).Should().Equal([2], "it came before the second");
@@ -266,8 +270,10 @@ public sealed class WriteQueueTests
     private static IEnumerable<long> Take(WriteQueue queue, string lane = "main") =>
         queue.Take(lane, null, _term).Select(w => w.Command.Id.Sequence);
 
-    private static LeaderTransaction Transaction(string database) =>
-        new(Guid.NewGuid(), new(1), new(database, Caller.Node, default, null), new MemoryBudget(0).Open());
+    private static TableLock Transaction(string database) =>
+        new(new(1), new(_term, Guid.NewGuid(), LockAction.Acquire) { Target = new(database, Caller.Node, null, null) }, default);
+
+    private static CommitRequest Journal(params JournalStep[] steps) => new(new(Guid.Empty), default, steps, default, 0, 0);
 
     private ForwardedWrite Write(int bytes, string database = "main") =>
         new(

@@ -43,6 +43,7 @@ public sealed class NodeOptionsTests : IDisposable
         ["--log-tail-bytes 60000002"] = (s => s.Replication.Log.TailBytesMax, 60_000_002),
         ["--transaction-idle 4s"] = (s => s.Replication.Transactions.Idle, TimeSpan.FromSeconds(4)),
         ["--transaction-timeout 29s"] = (s => s.Replication.Transactions.Timeout, TimeSpan.FromSeconds(29)),
+        ["--lock-silence 3s"] = (s => s.Replication.Transactions.LockSilence, TimeSpan.FromSeconds(3)),
         ["--group-commit 0"] = (s => s.Replication.Transactions.GroupCommit, TimeSpan.Zero),
         ["--drain-timeout 4s"] = (s => s.Replication.Transactions.DrainTimeout, TimeSpan.FromSeconds(4)),
         ["--shutdown-delay 7s"] = (s => s.Http.ShutdownDelay, TimeSpan.FromSeconds(7)),

@@ -82,8 +82,6 @@ public sealed class BulkQueueTests
         [
             new ForwardedWrite(new(1), 1, remainingMs, 0, new() { Id = id, Statements = [statement] }),
             new WriteDuplicate(id, new(1), new(1), [result]),
-            new TransactionRequest(new(1), Guid.Empty, number, remainingMs, null, statement),
-            new TransactionReply(new(1), Guid.Empty, number, IsOver: false, result, null),
         ];
     }
 

@@ -33,91 +33,43 @@ public sealed class PeerMessageCodecTests
     }
 
     [Fact]
-    public void Resumptions_have_their_own_kinds()
-    {
-        var id = Guid.AllBitsSet;
-        var point = new ResumePoint(new(5), new(id, 6, ulong.MaxValue), HasWriteLock: true, Master: 2, SpentMs: 7) { FollowsGroup = true };
-        var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 8, Master: null);
-        var reply = new TransactionReply(new(1), id, 1, IsOver: false, null, null) { Point = point };
-        PeerMessage[] messages =
-        [
-            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, default, null), null) { Resumption = new(point, work, 9) },
-            reply,
-            reply with
-            {
-                Grant = new(new(4), point.Context),
-            },
-        ];
-
-        messages.Select(message => (int)Encode([message])[0]).Should().Equal(46, 47, 47);
-        PeerMessageCodec.ReadAll(Encode(messages), _from, _to).Skip(1).Should().Equal(messages.Skip(1));
-        Encode(PeerMessageCodec.ReadAll(Encode(messages), _from, _to)).Should().Equal(Encode(messages));
-    }
-
-    [Fact]
     public void Group_of_commits_is_one_message()
     {
         var (random, first, second) = (new RandomCommands(9), Guid.AllBitsSet, new Guid($"{2:x32}"));
-        var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: null);
-        var successor = new GroupPlace.Successor(first, first, new() { WithoutForeignKeys = true, HidesIds = true });
-        var group = new ForwardedWrite(
-            new(1),
-            1,
-            100,
-            0,
-            new() { Interactive = new(first), Group = new GroupPlace.First(first, 5, second) }
-        )
+        var statement = new Statement("SELECT 1", StatementParameters.None);
+        JournalStep[] steps =
+        [
+            new(statement, UInt128.MaxValue, Logged: null, ContinuesRowid: false),
+            new(statement, 1, statement, ContinuesRowid: true),
+            new(statement, Digest: null, TransactionContext.Failed with { Counters = new(1, 2) }, ContinuesRowid: false),
+        ];
+        var head = new CommitRequest(new(first, 6, ulong.MaxValue), default, steps, new(3, 4), 5, 20) { Lock = first, KeepsLock = true };
+        var member = head with
         {
-            Successors =
-            [
-                new(
-                    new(1),
-                    1,
-                    200,
-                    0,
-                    new()
-                    {
-                        Interactive = new(second, 6, 7),
-                        Delegated = work,
-                        Group = successor,
-                    }
-                ),
-            ],
+            Context = new(second, 6, 7),
+            Rules = new() { WithoutForeignKeys = true, HidesIds = true },
+            Master = 2,
+            Predecessor = first,
         };
+        var group = Forward(head) with { Successors = [Forward(member)] };
 
         var copy = (ForwardedWrite)PeerMessageCodec.ReadAll(Encode([group]), _from, _to).Single();
 
-        Encode([group])[0].Should().Be(49);
-        (copy.Command.Group, copy.Successors.Single().Command.Group).Should().Be((group.Command.Group, successor));
-        Encode([copy]).Should().Equal(Encode([group]));
+        Encode([group])[0].Should().Be(52);
+        (copy.Command.Commit! with { Steps = steps }).Should().Be(head);
+        (copy.Successors.Single().Command.Commit! with { Steps = steps }).Should().Be(member);
+        copy.Command.Commit.Steps.Select(Describe).Should().Equal(steps.Select(Describe));
         for (var i = 0; i < 2000; i++)
         {
             var bytes = random.Damage(Encode([group]));
             CodecTests.OnlyInvalidData(() => PeerMessageCodec.ReadAll(bytes, _from, _to), bytes);
         }
-    }
 
-    [Fact]
-    public void Messages_of_a_delegated_lock_have_their_own_kinds()
-    {
-        var (random, id) = (new RandomCommands(8), Guid.AllBitsSet);
-        var work = new DelegatedWork([new(new("SELECT 1", StatementParameters.None), UInt128.MaxValue)], SpentMs: 7, Master: 2);
-        PeerMessage[] messages =
-        [
-            new TransactionRequest(new(1), id, 1, 100, new("main", Caller.Node, default, null), null) { RequestsLock = true },
-            new TransactionReply(new(1), id, 1, IsOver: false, null, null) { Grant = new(new(5), new(id, 6, ulong.MaxValue)) },
-            new TransactionRequest(new(1), id, 2, 100, null, work.Statements[0].Statement) { Delegated = work },
-            new ForwardedWrite(new(1), 1, 100, 0, new() { Interactive = new(id), Delegated = work with { Master = null } }),
-        ];
+        static ForwardedWrite Forward(CommitRequest commit) =>
+            new(new(1), 1, 100, 0, new() { Interactive = new(commit.Context.Transaction), Commit = commit });
 
-        messages.Select(message => (int)Encode([message])[0]).Should().Equal(43, 44, 43, 42);
-        messages.Should().OnlyContain(message => message.Protocol == ProtocolVersion.Oldest);
-        Encode(PeerMessageCodec.ReadAll(Encode(messages), _from, _to)).Should().Equal(Encode(messages));
-        for (var i = 0; i < 2000; i++)
-        {
-            var bytes = random.Damage(Encode(messages));
-            CodecTests.OnlyInvalidData(() => PeerMessageCodec.ReadAll(bytes, _from, _to), bytes);
-        }
+        static string Describe(JournalStep step) =>
+            $"{step.Statement.Sql} {step.Digest} {step.Logged?.Sql ?? "read"} {step.Logged?.Counters} {step.ContinuesRowid}";
     }
 
     [Fact]
@@ -173,7 +125,7 @@ public sealed class PeerMessageCodecTests
 
         var kinds = messages.Where(m => m.Protocol == ProtocolVersion.Oldest).Select(m => (int)Encode([m])[0]);
 
-        int[] known = [.. Enumerable.Range(1, 11), 15, 16, .. Enumerable.Range(20, 19), .. Enumerable.Range(40, 10)];
+        int[] known = [.. Enumerable.Range(1, 11), 15, 16, .. Enumerable.Range(20, 8), 30, 31, 35, 36, 37, 40, 41, 50, 51, 52];
         kinds.Should().BeSubsetOf(known, "the oldest peer knows only these");
     }
 
@@ -212,9 +164,6 @@ public sealed class PeerMessageCodecTests
             case (VerificationNotice a, VerificationNotice e):
                 a.Result.ToArray().Should().Equal(e.Result.ToArray());
                 break;
-            case (TransactionRequest or TransactionReply, TransactionRequest or TransactionReply):
-                Encode([actual]).Should().Equal(Encode([expected]));
-                break;
             case (NodeReport a, NodeReport e):
                 (a with { Status = default, Suspects = e.Suspects, Marks = e.Marks }).Should().Be(e with { Status = default });
                 a.Marks.Should().Equal(e.Marks);
@@ -244,16 +193,7 @@ public sealed class PeerMessageCodecTests
     {
         bool Bool() => random.Next(2) == 0;
 
-        TransactionRules Rules() =>
-            new()
-            {
-                WithoutForeignKeys = Bool(),
-                MayTakeLong = Bool(),
-                IsConcurrent = Bool(),
-                LocksAtFirstWrite = Bool(),
-                HidesIds = Bool(),
-                HidesRowids = Bool(),
-            };
+        Guid Uuid() => new(random.Bytes(16));
         LogIndex Index() => new(random.Next(1000));
         Term Term() => new(random.Next(1000));
         WriteId Id() => new(random.Next(9), (ulong)random.Long(), random.Long());
@@ -324,33 +264,19 @@ public sealed class PeerMessageCodecTests
             19 => new VerificationRequest(Index()),
             20 => new VerificationNotice(random.Bytes(random.Next(40))),
             21 or 22 => new ComparisonEnd(Index()),
-            23 => new TransactionRequest(
-                term,
-                new(random.Bytes(16)),
-                random.Next(9),
-                random.Next(10_000),
-                Bool()
-                    ? null
-                    : new(random.Text(), Caller(), Rules(), Bool() ? null : random.Next(1000))
-                    {
-                        AsOf = Bool() ? null : random.Next(1000),
-                        DurationMs = random.Next(1000),
-                    },
-                Bool() ? null
-                    : random.Command().Statements is [var statement, ..] ? statement
-                    : null
-            )
+            23 when Bool() => new LockRequest(term, Uuid(), (LockAction)(3 + random.Next(3))) { Holder = Uuid(), Count = random.Next(9) },
+            23 => new LockRequest(term, Uuid(), Bool() ? LockAction.Acquire : LockAction.Resume)
             {
-                IsKeepAlive = Bool(),
+                RemainingMs = random.Next(10_000),
+                Target = new(
+                    random.Text(),
+                    Caller(),
+                    Bool() ? null : random.Next(1000),
+                    Bool() ? null : new(Uuid(), Term(), random.Next(1000), Bool() ? null : Uuid())
+                ),
             },
-            24 => new TransactionReply(
-                term,
-                new(random.Bytes(16)),
-                random.Next(9),
-                Bool(),
-                Bool() ? null : new(random.Long(), random.Long(), Bool() ? null : Rows()),
-                Bool() ? null : new(FailureCode.Busy, random.Text(), 517)
-            ),
+            24 when Bool() => new LockReply(term, Uuid(), new(Index(), random.Long())) { IsQuestion = Bool(), IsAwaited = Bool() },
+            24 => new LockReply(term, Uuid(), null, new(FailureCode.Busy, random.Text(), 517)),
             _ => new NodeReport(
                 random.Long(),
                 random.Next(1000),
@@ -370,18 +296,6 @@ public sealed class PeerMessageCodecTests
             {
                 TokenId = Bool() ? null : random.Text(),
                 Role = random.Role(),
-            };
-
-        RowSet Rows() =>
-            new(
-                [random.Text(), random.Text()],
-                [random.Text(), random.Text()],
-                [
-                    [SqlValue.From(1), SqlValue.Null],
-                ]
-            )
-            {
-                Declared = [null, random.Text()],
             };
 
         AppendEntries Append()

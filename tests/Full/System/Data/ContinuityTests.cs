@@ -11,9 +11,9 @@ namespace DistDb.Tests.System.Data;
 
 /// <summary>
 /// Counts the exceptions of an application that never retries, while nodes restart, crash and freeze. Each of its instances has eight
-/// callers, and knows only the node next to it. The large form has 20 rounds of each event.
-/// <para>These tests run alone, because the load of other tests can stall a node for half a second. The leader treats such a node as
-/// failed and takes the write lock away from it, so the counts would include a failure that the test has not caused.</para>
+/// callers, and knows either only the node next to it, or all nodes. The large form has 20 rounds of each event.
+/// <para>These tests run alone, because the load of other tests can stall a client for longer than the leader waits for it after a
+/// crash. The counts would then include a failure that the test has not caused.</para>
 /// </summary>
 [Collection(nameof(AloneInProcess))]
 public sealed class ContinuityTests(ITestOutputHelper output)
@@ -33,10 +33,8 @@ public sealed class ContinuityTests(ITestOutputHelper output)
     [InlineData(true, 3)]
     public async Task An_application_does_not_notice_restarts_and_new_leaders(bool usesBridge, int instanceCount)
     {
-        await using var cluster = await ProcessCluster.StartAsync(2, "--schema-changes", "forward");
-        var schema = "CREATE TABLE Saves (Id INTEGER PRIMARY KEY, Number INTEGER NOT NULL, At TEXT DEFAULT (strftime('%f')))";
-        (await cluster.Master.ExecAsync(schema)).Status.Should().Be(200);
-        var instances = cluster.Nodes.Select(node => new Instance(node, usesBridge)).ToList();
+        await using var cluster = await StartAsync();
+        var instances = cluster.Nodes.Select(node => new Instance([node], usesBridge)).ToList();
         List<string> restarts = [];
         List<string> failovers = [];
         for (var round = 0; round < _roundCount; round++)
@@ -45,13 +43,13 @@ public sealed class ContinuityTests(ITestOutputHelper output)
             foreach (var freezes in (bool[])[false, true])
             {
                 var leader = await cluster.FindLeaderAsync();
-                var errors = await CountAsync(Choose(cluster[(leader.Id + 1) % 3]), leader, () => FailAsync(leader, freezes));
+                var errors = await CountAsync(Choose(cluster[(leader.Id + 1) % 3]), leader, () => FailAsync(cluster, leader, freezes));
                 failovers.AddRange(errors.Take(1));
             }
 
-            // The open transactions of a node end with it, but their callers must not be told a wrong outcome.
+            // Its callers have no other node. They may lose their transactions, but must not be told a wrong outcome.
             var own = cluster[round % 3];
-            var lost = await CountAsync(Choose(own), null, () => FailAsync(own, freezes: false));
+            var lost = await CountAsync(Choose(own), null, () => FailAsync(cluster, own, freezes: false));
             lost.Should().HaveCountLessThanOrEqualTo(CallerCount);
         }
 
@@ -60,10 +58,7 @@ public sealed class ContinuityTests(ITestOutputHelper output)
         instances.ForEach(instance => instance.Dispose());
         restarts.Should().BeEmpty();
         failovers.Should().HaveCountLessThanOrEqualTo(instanceCount == 1 ? 0 : 2 * _roundCount / 10);
-        await using var check = new DistDbConnection($"Servers={cluster[0].Address}");
-        var counts = (await check.QueryAsync<long>("SELECT Number FROM Saves")).CountBy(number => number).ToDictionary();
-        counts.Values.Should().AllBeEquivalentTo(2, "each save has two rows");
-        _saves.Where(save => save.Value is { } isDone && isDone != counts.ContainsKey(save.Key)).Should().BeEmpty();
+        await RequireToldOutcomesAsync(cluster);
 
         List<Instance> Choose(ProcessNode only) => instanceCount == 1 ? [instances[only.Id]] : instances;
 
@@ -77,28 +72,39 @@ public sealed class ContinuityTests(ITestOutputHelper output)
                 await WaitForSavesAsync();
             }
         }
+    }
 
-        async Task FailAsync(ProcessNode node, bool freezes)
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 1, Traits = ["Suite", "large"])]
+    [InlineData(false, 3, Traits = ["Suite", "large"])]
+    [InlineData(true, 3, Traits = ["Suite", "large"])]
+    public async Task An_application_that_knows_all_nodes_does_not_notice_the_crash_of_any(bool usesBridge, int instanceCount)
+    {
+        await using var cluster = await StartAsync();
+
+        // Another order of the addresses gives each instance its own connections.
+        var instances = Enumerable
+            .Range(0, instanceCount)
+            .Select(first => new Instance([.. cluster.Nodes.Skip(first), .. cluster.Nodes.Take(first)], usesBridge))
+            .ToList();
+        var crashCount = Math.Max(3, _roundCount);
+        List<string> firstErrors = [];
+        for (var round = 0; round < crashCount; round++)
         {
-            var others = cluster.Nodes.Except([node]).ToList();
-            (freezes ? (Action)node.Pause : node.Kill)();
-            await cluster.WaitUntilAsync("the others write", async () => (await others[0].ExecAsync("DELETE FROM Saves WHERE 0")).IsOk);
-            if (freezes)
-            {
-                node.Resume();
-            }
-            else
-            {
-                await cluster.RestartAsync(node);
-            }
-
-            await cluster.WaitUntilReadyAsync();
+            firstErrors.AddRange((await CountAsync(instances, null, () => FailAsync(cluster, cluster[round % 3], freezes: false))).Take(1));
         }
+
+        output.WriteLine($"{_saves.Count} saves; {firstErrors.Count} of {crashCount} crashes with exceptions.");
+        firstErrors.ForEach(output.WriteLine);
+        instances.ForEach(instance => instance.Dispose());
+        firstErrors.Should().HaveCountLessThanOrEqualTo(instanceCount == 1 ? 0 : crashCount / 10);
+        await RequireToldOutcomesAsync(cluster);
     }
 
     [Fact]
     [Trait("Suite", "large")]
-    public async Task Metrics_show_delegated_locks_and_resumed_transactions()
+    public async Task Metrics_show_granted_locks_and_resumed_transactions()
     {
         await using var cluster = await ProcessCluster.StartAsync(2);
         (await cluster.Master.ExecAsync("CREATE TABLE t(n)")).Status.Should().Be(200);
@@ -112,7 +118,7 @@ public sealed class ContinuityTests(ITestOutputHelper output)
         leader.Kill();
         await transaction.CommitAsync();
 
-        // Only the leader counts, and it delegates no lock to itself.
+        // Only the leader counts.
         await cluster.WaitUntilAsync("the metrics count both", async () =>
         {
             var metrics = "";
@@ -128,6 +134,39 @@ public sealed class ContinuityTests(ITestOutputHelper output)
             return metrics.Contains("distdb_transaction_resumptions_total{outcome=\"resumed\"} 1")
                 && Regex.IsMatch(metrics, "distdb_transaction_delegated_locks_total [1-9]");
         });
+    }
+
+    private static async Task<ProcessCluster> StartAsync()
+    {
+        var cluster = await ProcessCluster.StartAsync(2, "--schema-changes", "forward");
+        var schema = "CREATE TABLE Saves (Id INTEGER PRIMARY KEY, Number INTEGER NOT NULL, At TEXT DEFAULT (strftime('%f')))";
+        (await cluster.Master.ExecAsync(schema)).Status.Should().Be(200);
+        return cluster;
+    }
+
+    private static async Task FailAsync(ProcessCluster cluster, ProcessNode node, bool freezes)
+    {
+        var others = cluster.Nodes.Except([node]).ToList();
+        (freezes ? (Action)node.Pause : node.Kill)();
+        await cluster.WaitUntilAsync("the others write", async () => (await others[0].ExecAsync("DELETE FROM Saves WHERE 0")).IsOk);
+        if (freezes)
+        {
+            node.Resume();
+        }
+        else
+        {
+            await cluster.RestartAsync(node);
+        }
+
+        await cluster.WaitUntilReadyAsync();
+    }
+
+    private async Task RequireToldOutcomesAsync(ProcessCluster cluster)
+    {
+        await using var check = new DistDbConnection($"Servers={cluster[0].Address}");
+        var counts = (await check.QueryAsync<long>("SELECT Number FROM Saves")).CountBy(number => number).ToDictionary();
+        counts.Values.Should().AllBeEquivalentTo(2, "each save has two rows");
+        _saves.Where(save => save.Value is { } isDone && isDone != counts.ContainsKey(save.Key)).Should().BeEmpty();
     }
 
     private Task WaitForSavesAsync()
@@ -193,11 +232,11 @@ public sealed class ContinuityTests(ITestOutputHelper output)
     }
 
     /// <summary>An instance of the application, which uses either the .NET provider or Microsoft.Data.Sqlite with the bridge.</summary>
-    private sealed class Instance(ProcessNode node, bool usesBridge) : IDisposable
+    private sealed class Instance(IReadOnlyList<ProcessNode> nodes, bool usesBridge) : IDisposable
     {
-        private readonly ReplicatedFile _file = new([node], database: "main");
+        private readonly ReplicatedFile _file = new(nodes, database: "main");
 
-        public ProcessNode Node => node;
+        public ProcessNode Node => nodes[0];
 
         /// <summary>
         /// Stores two rows, alternately with EF Core and in an ADO.NET transaction that depends on the id of its first row.
@@ -217,6 +256,12 @@ public sealed class ContinuityTests(ITestOutputHelper output)
 
             using DbConnection connection = usesBridge ? _file.Open() : new DistDbConnection(_file.ConnectionString);
             connection.Open();
+            if (number % 8 == 1)
+            {
+                // A read waits for the groups of this process, and so for their resumption.
+                connection.ExecuteScalar("SELECT max(Id) FROM Saves");
+            }
+
             using var transaction = connection.BeginTransaction();
             var (id, _) = connection.QuerySingle<(long, string)>(
                 "INSERT INTO Saves (Number) VALUES (@number) RETURNING Id, At",

@@ -31,12 +31,8 @@ public sealed class FailoverTests
         await open.ExecuteAsync("INSERT INTO kept (writer, n) VALUES (-1, -1)");
         await transaction.SaveAsync("s");
         leader.Kill();
-        var lost = await Awaiting(() => open.ExecuteAsync("INSERT INTO kept (writer, n) VALUES (-1, -2)"))
-            .Should()
-            .ThrowAsync<DistDbException>();
-        (lost.Which.Code, lost.Which.IsTransient, lost.Which.Outcome).Should().Be(("transaction_lost", true, DistDbOutcome.NotDone));
-        var again = await Awaiting(() => transaction.CommitAsync()).Should().ThrowAsync<DistDbException>();
-        again.Which.IsTransient.Should().BeTrue();
+        await open.ExecuteAsync("INSERT INTO kept (writer, n) VALUES (-1, -2)");
+        await transaction.CommitAsync();
 
         // The next write succeeds without an error. Then more nodes fail during writes.
         await connection.ExecuteAsync("INSERT INTO kept (writer, n) VALUES (0, 0)");
@@ -77,7 +73,7 @@ public sealed class FailoverTests
             await connection.QueryAsync<(int Writer, int N)>("SELECT writer, n FROM kept WHERE writer > 0 ORDER BY writer, n")
         ).ToList();
         kept.Should().Equal(counts.SelectMany((count, writer) => Enumerable.Range(0, count).Select(n => (writer + 1, n))));
-        (await connection.QueryAsync<int>("SELECT n FROM kept WHERE writer <= 0")).Should().Equal(0);
+        (await connection.QueryAsync<int>("SELECT n FROM kept WHERE writer <= 0")).Should().Equal(-1, -2, 0);
     }
 
     [Fact]

@@ -246,15 +246,15 @@ public sealed class ProviderTests(SharedCluster shared) : IClassFixture<SharedCl
         (await connection.QueryAsync<string>("SELECT a FROM lossy ORDER BY id")).Should().Equal("x!", "y!", "z!");
         lossy.LostReplyCount.Should().Be(5);
 
-        // Within a transaction only the commit is retried; it returns the same result again.
+        // A transaction is resumed after a statement without a response. A repeated commit returns the same result again.
         await using var alone = new DistDbConnection($"Servers={address};Command Timeout=30");
         await alone.OpenAsync();
         await using (alone.BeginTransaction())
         {
             await alone.ExecuteAsync("DELETE FROM lossy WHERE id = 1");
             lossy.Begin(new LinkFaultKind.LosesNextReply());
-            var lost = await FailAsync(() => alone.ExecuteAsync("DELETE FROM lossy WHERE id = 2"));
-            (lost.Code, lost.IsTransient, lost.Outcome).Should().Be(("transaction_lost", true, DistDbOutcome.NotDone));
+            (await alone.ExecuteAsync("DELETE FROM lossy WHERE id = 2")).Should().Be(1);
+            (await alone.ExecuteScalarAsync<int>("SELECT count(*) FROM lossy")).Should().Be(1);
         }
 
         await using (var transaction = alone.BeginTransaction())

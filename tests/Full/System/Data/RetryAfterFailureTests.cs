@@ -15,7 +15,7 @@ using NHibernate.Dialect;
 namespace DistDb.Tests.System.Data;
 
 /// <summary>
-/// A transaction has read rows of its group (ADR 56), and the node cannot confirm them. However it ends, the application keeps its own
+/// A transaction has read rows of its group (ADR 61), and the node cannot confirm them. However it ends, the application keeps its own
 /// exception, and can run the transaction again on the same objects.
 /// </summary>
 public sealed class RetryAfterFailureTests(SharedNode shared) : IClassFixture<SharedNode>, IDisposable

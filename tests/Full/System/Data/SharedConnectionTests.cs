@@ -304,7 +304,7 @@ public sealed class SharedConnectionTests(SharedNode shared) : IClassFixture<Sha
     }
 
     [Fact]
-    public async Task A_result_that_is_too_large_to_forward_ends_its_transaction_at_once()
+    public async Task A_result_that_is_too_large_to_forward_moves_its_transaction()
     {
         await using var cluster = await ProcessCluster.StartAsync(1, "--transaction-idle", "10m");
         var calls = new RecordingTransport();
@@ -313,12 +313,10 @@ public sealed class SharedConnectionTests(SharedNode shared) : IClassFixture<Sha
         calls.OnCall = (_, send) => send(cluster[1].Address);
 
         (await connection.ExecuteScalarAsync<byte[]>("SELECT substr(a, 1, 500000) FROM t")).Should().HaveCount(500_000);
-        await connection
-            .Awaiting(c => c.QueryAsync("SELECT a FROM t"))
-            .Should()
-            .ThrowAsync<DistDbException>()
-            .WithMessage("*no room*rolled back*");
+        (await connection.ExecuteScalarAsync<byte[]>("SELECT a FROM t")).Should().HaveCount(2_000_000);
+        await connection.ExecuteAsync("ROLLBACK");
 
+        // Neither of its two places has kept the write lock.
         (await cluster[0].ExecAsync("DELETE FROM t")).Text.Should().Contain("\"rows_affected\":0");
 
         // Here the rollback fails, and its error must not be taken for that of the call.

@@ -254,7 +254,9 @@ public sealed class ReplicatedFileTests(SharedCluster shared) : IClassFixture<Sh
         await using var cluster = await ProcessCluster.StartAsync(0);
         using var file = new ReplicatedFile(cluster.Nodes, database: "main");
         using var inTransaction = file.Open();
-        inTransaction.Execute("CREATE TABLE t (a); BEGIN; INSERT INTO t VALUES ('lost')");
+
+        // The random number from its snapshot does not repeat, so the transaction cannot be resumed.
+        inTransaction.Execute("CREATE TABLE t (a); BEGIN; SELECT random(); INSERT INTO t VALUES ('lost')");
 
         await cluster.RestartAsync(cluster.Master);
 

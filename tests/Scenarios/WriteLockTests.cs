@@ -4,6 +4,7 @@ using DistDb.Node.Database.Writes;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Transactions;
+using DistDb.Node.Replication.Writes;
 using DistDb.Node.Transport;
 using DistDb.Tests.Simulator;
 using DistDb.Tests.Support;
@@ -11,8 +12,8 @@ using static DistDb.Tests.Scenarios.LeadershipWindowTests;
 
 namespace DistDb.Tests.Scenarios;
 
-/// <summary>The leader delegates the write lock of a transaction to its client's node (ADR 53).</summary>
-public sealed class DelegatedLockTests
+/// <summary>A transaction gets the write lock from the leader, and runs on its client's node (ADR 61).</summary>
+public sealed class WriteLockTests
 {
     private const string Insert = "INSERT INTO w(token) VALUES ('a')";
     private const string Count = "SELECT count(*) FROM w";
@@ -57,40 +58,11 @@ public sealed class DelegatedLockTests
         static object? TripOf(Letter letter) =>
             letter switch
             {
-                { Message: TransactionRequest { IsKeepAlive: false } or ForwardedWrite } => letter.Message.GetTransferKey(),
+                { Message: LockRequest { Action: LockAction.Acquire, Lock: var id } } => id,
+                { Message: ForwardedWrite } => letter.Message.GetTransferKey(),
                 { Raft: AppendEntries { Entries: [.., var entry] } } => entry.Index,
                 _ => null,
             };
-    }
-
-    [Scenario]
-    public async Task Lock_is_delegated_while_the_upgrade_is_postponed()
-    {
-        var maintenance = ScenarioCluster.Options.Maintenance with { PostponesUpgrade = true };
-        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Maintenance = maintenance });
-        using var transaction = await BeginAsync(cluster[1], _immediate, Insert, Insert);
-        Done(await transaction.CommitAsync(_limit, default));
-
-        SentStatements(cluster).Should().BeEmpty();
-        cluster.Network.Sent.Should().OnlyContain(letter => letter.Message.Protocol == ProtocolVersion.Oldest);
-    }
-
-    [Scenario]
-    [Trait("Suite", "extended")]
-    public async Task Lock_is_returned_before_its_check_would_take_long()
-    {
-        const string Slow = "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 20000) SELECT count(*) FROM c";
-        await using var cluster = await ScenarioCluster.StartAsync();
-        using var transaction = await BeginAsync(cluster[1], _immediate, Insert, Slow);
-        SentStatements(cluster).Should().BeEmpty();
-
-        for (var end = cluster.Loop.Now + TimeSpan.FromSeconds(2); cluster.Loop.Now < end; )
-        {
-            await RunAsync(transaction, Slow);
-        }
-
-        SentStatements(cluster).Should().Contain(Slow);
-        Done(await transaction.CommitAsync(_limit, default));
     }
 
     [ScenarioTheory]
@@ -118,27 +90,103 @@ public sealed class DelegatedLockTests
         held.Release();
         using var transaction = await begin;
         (await ReadAsync(transaction, Count)).Should().Be(1);
-        SentStatements(cluster).Should().BeEmpty();
         Done(await write);
     }
 
-    [Scenario]
-    public async Task Node_that_is_behind_sends_its_statements_to_the_leader()
+    [ScenarioTheory]
+    [InlineData(1, true)]
+    [InlineData(20, false)]
+    public async Task Node_that_is_behind_gives_the_lock_back_until_it_has_caught_up(int lateSeconds, bool begins)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        var held = cluster.Network.Hold(letter => letter is { To: 1, Raft: AppendEntries });
+        var held = cluster.Network.Hold(letter => letter is { To: 1, Raft: AppendEntries { Entries.Count: > 0 } });
+        cluster.Loop.Schedule(TimeSpan.FromSeconds(lateSeconds), held.Release);
         Done(await cluster.InsertAsync(0, "missed"));
-        var started = cluster.Loop.Now;
+        using var transaction = cluster[1].Transactions.Open(_immediate, out _)!;
 
+        var begin = transaction.BeginAsync(_limit, default);
+
+        await Task.Delay(TimeSpan.FromMilliseconds(20), cluster.Time);
+        Done(await cluster.InsertAsync(2, "not delayed").WaitAsync(TimeSpan.FromMilliseconds(400), cluster.Time));
+        ((await begin)?.Code).Should().Be(begins ? null : FailureCode.NotReady);
+        if (begins)
+        {
+            (await ReadAsync(transaction, Count)).Should().Be(2);
+        }
+    }
+
+    [ScenarioTheory]
+    [InlineData(1.8, true)]
+    [InlineData(2.3, false)]
+    public async Task Paused_node_keeps_its_lock_for_two_seconds(double seconds, bool keepsLock)
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = new() });
         using var transaction = await BeginAsync(cluster[1], _immediate, Insert);
-        (await ReadAsync(transaction, Count)).Should().Be(2);
+        var pause = cluster.Network.Hold(letter => letter.From == 1 || letter.To == 1);
+        var waiting = cluster.InsertAsync(2, "waited");
 
-        (cluster.Loop.Now - started).Should().BeLessThan(TimeSpan.FromMilliseconds(100));
-        held.Release();
+        await Task.Delay(TimeSpan.FromSeconds(seconds), cluster.Time);
+        pause.Release();
+
+        (await transaction.CommitAsync(_limit, default) is WriteResult.Done).Should().Be(keepsLock);
+        Done(await waiting);
+    }
+
+    [Scenario]
+    public async Task Closed_connection_frees_the_lock_at_once()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(_ => ScenarioCluster.Options with { Transactions = new() });
+        using var transaction = await BeginAsync(cluster[1], _immediate, Insert);
+
+        await cluster.CrashAsync(1);
+
+        Done(await cluster.InsertAsync(2, "waited").WaitAsync(TimeSpan.FromMilliseconds(450), cluster.Time));
+    }
+
+    [Scenario]
+    public async Task Lost_release_does_not_keep_others_waiting()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        var transaction = await BeginAsync(cluster[1], _immediate, Insert);
+        using (cluster.Network.Drop(letter => letter.Message is LockRequest))
+        {
+            transaction.Dispose();
+        }
+
+        Done(await cluster.InsertAsync(2, "waited").WaitAsync(TimeSpan.FromMilliseconds(200), cluster.Time));
+    }
+
+    [Scenario]
+    public async Task Reader_with_the_lock_of_a_deposed_leader_cannot_commit()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        cluster.Network.CutOff(0);
+        await cluster.ElectAsync(2);
+        Done(await cluster.InsertAsync(2, "acknowledged"));
+        using var stale = await BeginAsync(cluster[0], _immediate);
+        (await ReadAsync(stale, Count)).Should().Be(0);
+
+        var commit = stale.CommitAsync(_limit, default);
+        cluster.Network.Heal();
+
+        Failed(await commit).Should().Be(TransactionJournal.Overtaken);
+    }
+
+    [Scenario]
+    public async Task Transaction_without_the_lock_does_not_bring_the_wrong_time_of_its_node_into_the_log()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync();
+        var tomorrow = cluster.Time.GetUtcNow().AddDays(1).ToUnixTimeMilliseconds();
+        var options = _immediate with
+        {
+            Mode = TransactionMode.Concurrent,
+            Resumes = new(new(Guid.AllBitsSet, tomorrow, Seed: 1), BegunAtMs: tomorrow, AsOf: 0, Position: 0, Claim: null),
+        };
+        using var transaction = await BeginAsync(cluster[1], options, "INSERT INTO w(token) VALUES (date())");
+
         Done(await transaction.CommitAsync(_limit, default));
-        (await BeginAsync(cluster[1], _immediate, "SELECT 'next'")).Dispose();
-        SentStatements(cluster).Should().Contain("SELECT 'next'", "a node that lags would keep each write lock idle");
-        await cluster.CheckAsync();
+
+        (await cluster.TokensAsync(1)).Should().Equal(cluster.Time.GetUtcNow().ToString("yyyy-MM-dd", null));
     }
 
     [ScenarioTheory]
@@ -147,11 +195,11 @@ public sealed class DelegatedLockTests
     [InlineData("PRAGMA table_info(w)")]
     [InlineData("SELECT rootpage FROM sqlite_master")]
     [InlineData("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300000) UPDATE w SET token = (SELECT max(i) FROM n)")]
-    public async Task Transaction_continues_on_the_leader_with_its_savepoints_and_random_values(string sql)
+    public async Task Any_statement_runs_on_a_follower_with_its_savepoints_and_random_values(string sql)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
         cluster.Machines[1].Process!.Runtime.SliceTimeMax = TimeSpan.FromMilliseconds(2);
-        cluster.Network.Duplicate(letter => letter.Message is TransactionRequest or TransactionReply or ForwardedWrite);
+        cluster.Network.Duplicate(letter => letter.Message is LockRequest or LockReply or ForwardedWrite);
         using var transaction = await BeginAsync(cluster[1], _immediate, "SELECT random(), unixepoch('subsec')");
         transaction.Via = new(0);
         var key = await ReadAsync(transaction, "INSERT INTO w VALUES ('kept', random()) RETURNING k");
@@ -162,7 +210,6 @@ public sealed class DelegatedLockTests
 
         await RunAsync(transaction, sql);
 
-        SentStatements(cluster).Should().Equal(sql);
         await RunAsync(transaction, "ROLLBACK TO s");
         (await ReadAsync(transaction, "SELECT k FROM w")).Should().Be(key);
         Done(await transaction.CommitAsync(_limit, default));
@@ -184,7 +231,7 @@ public sealed class DelegatedLockTests
         {
             (await transaction.RunAsync(ScenarioCluster.Sql("SELECT length(?)", value), _limit, default)).Failure.Should().BeNull();
             (await transaction.RunAsync(write, _limit, default)).Failure.Should().BeNull();
-            cluster[node].Transactions.Limits.Memory.Taken.Should().Match(bytes => (bytes > 0) == (node == 0 || i < 3));
+            cluster[node].Transactions.Limits.Memory.Taken.Should().BeInRange((i + 1) << 20, (i + 2) << 20);
         }
 
         (await transaction.RunAsync(write, _limit, default)).Failure!.Code.Should().Be(FailureCode.TooLarge);
@@ -202,37 +249,26 @@ public sealed class DelegatedLockTests
         using var deafness = cluster.Network.Drop(letter => letter.To == 1);
 
         var write = TenantCluster.WriteAsync(cluster, 2, "a");
-        for (var count = 0; count < 100 && !write.IsCompleted; count++)
+        for (var count = 0; count < 120 && !write.IsCompleted; count++)
         {
             await holder.RunAsync(ScenarioCluster.Sql("UPDATE t SET n = 8"), _limit, default);
             await Task.Delay(TimeSpan.FromMilliseconds(20), cluster.Time);
         }
 
-        write.IsCompletedSuccessfully.Should().BeTrue("two seconds have passed");
+        write.IsCompletedSuccessfully.Should().BeTrue("more than two seconds have passed");
     }
 
-    [ScenarioTheory]
-    [InlineData("SELECT 1", false)]
-    [InlineData("UPDATE t SET n = 8", false)]
-    [InlineData("UPDATE t SET n = 8", true)]
-    public async Task Node_whose_file_differs_cannot_commit_and_is_repaired(string sql, bool returnsEarly)
+    [Scenario]
+    public async Task Node_whose_write_has_another_effect_cannot_commit_and_is_repaired()
     {
         await using var cluster = await TenantCluster.StartAsync(ScenarioCluster.Options);
         await cluster.StopAsync(1);
         cluster.Tamper(1, "UPDATE t SET n = 7", "a");
         await cluster.StartAsync(1);
         await cluster.SettleAsync();
-        using var misled = await BeginAsync(cluster[1], _immediate with { Database = "a" });
-        (await ReadAsync(misled, "SELECT n FROM t")).Should().Be(7);
-        await RunAsync(misled, sql);
+        using var misled = await BeginAsync(cluster[1], _immediate with { Database = "a" }, "UPDATE t SET n = 8 WHERE n = 7");
 
-        var failure = returnsEarly ? await FailAsync(misled, "PRAGMA user_version") : Failed(await misled.CommitAsync(_limit, default));
-
-        failure.Should().Be(TransactionJournal.Differs);
-        using (var again = await BeginAsync(cluster[1], _immediate with { Database = "a" }))
-        {
-            (await ReadAsync(again, "SELECT n FROM t")).Should().Be(0);
-        }
+        Failed(await misled.CommitAsync(_limit, default)).Should().Be(TransactionJournal.Irreproducible);
 
         await cluster.UntilAsync(() => cluster.QuarantineFiles(1).Length > 0, "the file is set aside");
         await TenantCluster.RequireHealedAsync(cluster, "a", 0);
@@ -240,20 +276,20 @@ public sealed class DelegatedLockTests
 
     [ScenarioTheory]
     [Trait("Suite", "extended")]
-    [InlineData("write", "--transaction-idle")]
-    [InlineData("snapshot", "--transaction-idle")]
+    [InlineData("write", "was written in the meantime")]
+    [InlineData("snapshot", "was written in the meantime")]
     [InlineData("restore", "dropped or replaced")]
-    [InlineData("recreate", "dropped or replaced")]
+    [InlineData("recreate", "dropped")]
     public async Task Client_sees_no_second_state_even_if_the_notice_is_lost(string change, string reason)
     {
-        await using var cluster = await TenantCluster.StartAsync();
+        await using var cluster = await TenantCluster.StartAsync(TenantCluster.Options with { Transactions = new() });
         using var transaction = await BeginAsync(cluster[2], _immediate with { Database = "a" }, "UPDATE t SET n = 1000");
         if (change == "snapshot")
         {
             cluster.Network.CutOff(2);
         }
 
-        cluster.Network.Drop(IsNotice);
+        cluster.Network.Drop(letter => letter.Message is LockReply);
         await (
             change switch
             {
@@ -265,41 +301,20 @@ public sealed class DelegatedLockTests
         cluster.Network.Heal();
         await cluster.SettleAsync();
 
-        (await FailAsync(transaction, "SELECT n FROM t")).Detail.Should().Contain(reason);
+        (await FailAsync(transaction, "SELECT n FROM t")).Detail.Should().ContainAny(reason, "--lock-silence");
         await TenantCluster.RequireHealedAsync(cluster, "a", change is "write" or "snapshot" ? 50 : 0);
     }
 
-    [ScenarioTheory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Commit_after_a_lost_lock_fails_with_the_reason(bool isNoticeLost)
+    [Scenario]
+    public async Task Commit_after_a_lost_lock_fails_with_the_reason()
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        cluster.Network.Drop(letter => isNoticeLost && IsNotice(letter));
         using var transaction = await BeginAsync(cluster[1], _immediate, Insert);
 
         Done(await cluster.InsertAsync(1, "waited"));
 
-        transaction.IsOver.Should().Be(!isNoticeLost);
         Failed(await transaction.CommitAsync(_limit, default)).Detail.Should().Contain("--transaction-idle");
         (await cluster.TokensAsync(1, isStrong: true)).Should().Equal("waited");
-    }
-
-    [Scenario]
-    public async Task Lost_notice_is_repeated_while_the_client_goes_on()
-    {
-        await using var cluster = await ScenarioCluster.StartAsync();
-        using var transaction = await BeginAsync(cluster[1], _immediate, Insert);
-        var notices = cluster.Network.Drop(IsNotice);
-        using var next = await BeginAsync(cluster[2], _immediate);
-        notices.Remove();
-        (notices.Count > 0, transaction.IsOver).Should().Be((true, false));
-
-        // The repeated notice may arrive before or after the statement has ended.
-        _ = await transaction.RunAsync(ScenarioCluster.Sql(Insert), _limit, default);
-        await Task.Delay(TimeSpan.FromMilliseconds(100), cluster.Time);
-
-        transaction.Loss!.Detail.Should().Contain("--transaction-idle");
     }
 
     [Scenario]
@@ -317,7 +332,6 @@ public sealed class DelegatedLockTests
 
         Done(await transaction.CommitAsync(_limit, default));
         Done(await waiting);
-        SentStatements(cluster).Should().BeEmpty();
     }
 
     [Scenario]
@@ -353,7 +367,6 @@ public sealed class DelegatedLockTests
         (await endless.WaitAsync(TimeSpan.FromMilliseconds(50), cluster.Time)).Code.Should().Be(FailureCode.Cancelled);
         Done(await cluster.InsertAsync(1, "next"));
         (await cluster.TokensAsync(1)).Should().Equal("next");
-        SentStatements(cluster).Should().BeEmpty();
     }
 
     [Scenario]
@@ -410,16 +423,7 @@ public sealed class DelegatedLockTests
         (await cluster.TokensAsync(1)).Should().Equal("a");
     }
 
-    private static bool IsNotice(Letter letter) => letter.Message is TransactionReply { Number: TransactionReply.Unrequested };
-
-    /// <summary>The statements that nodes have asked the leader to answer.</summary>
-    private static IEnumerable<string> SentStatements(ScenarioCluster cluster) =>
-        cluster
-            .Network.Sent.Select(letter => letter.Message)
-            .OfType<TransactionRequest>()
-            .DistinctBy(request => request.GetTransferKey())
-            .Select(request => request.Statement?.Sql)
-            .OfType<string>();
+    private static bool IsNotice(Letter letter) => letter.Message is LockReply { Failure: not null };
 
     private static async Task<Transaction> BeginAsync(ClusterNode node, TransactionOptions options, params string[] statements)
     {

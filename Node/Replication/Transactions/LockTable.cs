@@ -1,0 +1,419 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Database;
+using DistDb.Node.Database.Statements;
+using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Monitoring;
+using DistDb.Node.Replication.Writes;
+using DistDb.Node.Telemetry;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Transactions;
+
+/// <summary>A write lock at the leader, which waits until it has a <see cref="Grant"/>. The <see cref="LockTable"/> guards it.</summary>
+/// <param name="origin">The node that has asked for it.</param>
+/// <param name="request">That node's first request.</param>
+/// <param name="deadline">The end of the wait.</param>
+internal sealed class TableLock(NodeId origin, LockRequest request, Deadline deadline)
+{
+    public Guid Id => request.Lock;
+
+    public NodeId Origin => origin;
+
+    public LockTarget Target => request.Target!;
+
+    public string Database => Target.Database;
+
+    public Deadline Deadline => deadline;
+
+    /// <summary>Whether it continues an earlier lock, and so comes before the writes that have waited for that one.</summary>
+    public bool IsResumed { get; set; }
+
+    /// <summary>The id of its transaction in the list of activities. A group passes its lock from one to the next.</summary>
+    public string ActivityId { get; set; } = Monitoring.ActivityId.OfTransaction(origin.Value, request.Holder);
+
+    /// <summary>Null while it waits.</summary>
+    public LockGrant? Grant { get; set; }
+
+    /// <summary>The timestamp of the grant or of the last question.</summary>
+    public long RepliedAt { get; set; }
+
+    /// <summary>The timestamp of the first question that its node has not answered, or null.</summary>
+    public long? AskedAt { get; set; }
+}
+
+/// <summary>
+/// The write locks of all nodes, at the leader (docs/adr/0061). They wait in the <see cref="WriteQueue"/>. The table knows nothing of
+/// statements, and remembers no lock that has ended: it keeps asking the nodes instead, which mends every lost or late message. Thread
+/// safe.
+/// </summary>
+/// <param name="isConnected">Returns whether a node, which may be this one, is connected.</param>
+/// <param name="send">Sends a reply to a node, which may be this one.</param>
+internal sealed class LockTable(
+    DatabaseSet databases,
+    WriteQueue queue,
+    WriteScheduler scheduler,
+    Authority authority,
+    EntryClock clock,
+    TransactionLimits limits,
+    NodeInstruments instruments,
+    TimeProvider time,
+    Func<NodeId, bool> isConnected,
+    Action<NodeId, LockReply> send
+)
+{
+    /// <summary>The pauses between the questions to a holder while others wait, and while none do.</summary>
+    private static readonly TimeSpan _awaitedPause = TimeSpan.FromMilliseconds(40);
+
+    private static readonly TimeSpan _idlePause = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// A process that dies closes its connections. Its lock is kept this long, so that its clients can take it to another node. The next
+    /// member of a group has as long after the previous one.
+    /// </summary>
+    private static readonly TimeSpan _resumptionMax = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>For this long, a new leader accepts the claims to an earlier leader's locks, and waits for a member to commit.</summary>
+    private static readonly TimeSpan _claimMax = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Guid, TableLock> _all = [];
+
+    // The databases that only claims may lock.
+    private readonly Dictionary<string, Reservation> _reservations = [];
+
+    // What the current event does once it has released the lock, because that wakes other threads.
+    private List<Action>? _afterwards;
+    private Term? _term;
+    private long _ledSince;
+
+    /// <summary>Accepts the requests of a term from now on, and forgets those of another.</summary>
+    /// <param name="term">The term; null if this node is not the leader.</param>
+    public void Lead(Term? term) =>
+        Change(() =>
+        {
+            if (term != _term)
+            {
+                _all.Clear();
+                _reservations.Clear();
+                (_term, _ledSince) = (term, time.GetTimestamp());
+            }
+        });
+
+    /// <summary>Processes a request, if this node leads its term.</summary>
+    public void Receive(NodeId from, LockRequest request) =>
+        Change(() =>
+        {
+            var known = _all.GetValueOrDefault(request.Lock);
+            switch (request.Term == _term ? request.Action : LockAction.Announce)
+            {
+                case LockAction.Acquire or LockAction.Resume when known is null:
+                    Add(from, request);
+                    break;
+                case LockAction.Acquire or LockAction.Resume when known.Grant is not null:
+                    Reply(from, new(request.Term, known.Id, known.Grant));
+                    break;
+                case LockAction.Keep when known is null:
+                    Reply(from, new(request.Term, request.Lock, null, LostInSilence(from)));
+                    break;
+                case LockAction.Keep:
+                    (known.AskedAt, known.ActivityId) = (null, ActivityId.OfTransaction(from.Value, request.Holder));
+                    break;
+                case LockAction.Release when known is not null:
+                    End(known, reason: null);
+                    VoidClaimsTo(known);
+                    break;
+            }
+        });
+
+    /// <summary>Grants a database's write lock, if a request is next. Needs its lane, so that all earlier writes are committed.</summary>
+    public void Grant(string database) =>
+        Change(() =>
+        {
+            if (_reservations.ContainsKey(database))
+            {
+                AdmitClaim(database);
+            }
+
+            if (queue.GrantLock(database) is not { } next || !_all.ContainsKey(next.Id))
+            {
+                return;
+            }
+
+            var refusal = authority.CheckWriter(next.Target.Caller, database, next.Target.AsOf)
+                ?? (databases.Names.Contains(database) ? null : DatabaseSet.NoSuchDatabase(database))
+                ?? (IsAtItsPlace(next) ? null : TransactionJournal.Overtaken);
+            if (refusal is not null)
+            {
+                End(next, refusal);
+                return;
+            }
+
+            (next.Grant, next.RepliedAt) = (
+                new(new(databases.PositionOf(database)), clock.Next(databases.LastTimeMs)),
+                time.GetTimestamp()
+            );
+            instruments.LockGranted();
+            if (next.IsResumed)
+            {
+                instruments.TransactionResumed(hasSucceeded: true);
+            }
+
+            Reply(next.Origin, new(_term!.Value, next.Id, next.Grant));
+        });
+
+    /// <summary>The commit of a lock's holder is part of a proposed entry, so the next writer may follow.</summary>
+    public void Release(Guid id) =>
+        Change(() =>
+        {
+            if (_all.TryGetValue(id, out var held))
+            {
+                End(held, reason: null);
+            }
+        });
+
+    /// <summary>Ends the locks of a database that is dropped or replaced.</summary>
+    public void DatabaseGone(string database) =>
+        // A move also drops its database. Its clients need the new address, or they would fail instead of following it.
+        Change(() => EndAll(one => one.Database == database, authority.CheckMove(database) ?? TransactionRunner.Replaced(database)));
+
+    /// <summary>The transactions that wait.</summary>
+    public List<ActivityItem> List()
+    {
+        lock (_lock)
+        {
+            return
+            [
+                .. from waiting in _all.Values
+                where waiting.Grant is null
+                let caller = waiting.Target.Caller
+                select new ActivityItem(
+                    waiting.ActivityId,
+                    "transaction",
+                    waiting.Database,
+                    "BEGIN",
+                    caller.Token,
+                    caller.Client,
+                    waiting.Origin.Value,
+                    AgeMs: 0
+                )
+                {
+                    TokenId = caller.TokenId,
+                }.WaitingFor(queue.BlockerOf(waiting.Database)),
+            ];
+        }
+    }
+
+    /// <summary>Asks the holders, and ends the locks that have reached a deadline. Called every few dozen milliseconds.</summary>
+    public void Sweep() =>
+        Change(() =>
+        {
+            foreach (var one in _all.Values.ToList().Where(one => _all.ContainsKey(one.Id)))
+            {
+                if (one.Grant is not null)
+                {
+                    Watch(one);
+                }
+                else if (one.Deadline.HasPassed)
+                {
+                    End(one, TimedOut(queue.BlockerOf(one.Database)));
+                }
+            }
+
+            foreach (var database in _reservations.Keys)
+            {
+                Signal(database);
+            }
+        });
+
+    private static Failure LostInSilence(NodeId node) =>
+        new(
+            FailureCode.TransactionLost,
+            $"Node {node}, which runs the transaction, did not respond to the leader while other clients waited for the write lock "
+                + "(--lock-silence). The transaction was rolled back; run it again from the beginning."
+        );
+
+    private static Failure TimedOut(string? blocker) =>
+        new(
+            FailureCode.Timeout,
+            $"database is locked: other clients were writing until the request's time limit{ActivityId.Mention(blocker)}. The "
+                + "transaction was rolled back; run it again.",
+            SqliteErrors.Busy
+        );
+
+    private void Add(NodeId from, LockRequest request)
+    {
+        var (database, claim) = (request.Target!.Database, request.Target.Claim);
+
+        // A client must not jump the queue with a lock that it has given up.
+        var isClaimValid =
+            claim is not null
+            && (
+                _all.GetValueOrDefault(claim.Lock) is { Grant: not null }
+                || _reservations.GetValueOrDefault(database)?.Locks.Contains(claim.Lock) == true
+                || (claim.Term < request.Term && time.GetElapsedTime(_ledSince) < _claimMax)
+            );
+        var added = _all[request.Lock] = new(from, request, time.DeadlineAfter(TimeSpan.FromMilliseconds(request.RemainingMs)))
+        {
+            IsResumed = request.Action == LockAction.Resume || isClaimValid,
+        };
+        if (database == DatabaseName.Cluster)
+        {
+            End(added, DatabaseSet.NoSuchDatabase(database));
+        }
+        else if (isClaimValid)
+        {
+            _reservations.TryAdd(database, new() { End = time.DeadlineAfter(_resumptionMax) });
+            _reservations[database].Claims.Add(added);
+            _reservations[database].Locks.Add(claim!.Lock);
+            queue.Reserve(database, isReserved: true);
+        }
+        else
+        {
+            queue.RequestLock(added, request.Term);
+        }
+
+        Signal(database);
+    }
+
+    /// <summary>
+    /// A node has released a lock, so the claims to it must wait in line. Otherwise a client could undo its time limit or an operator's
+    /// cancellation with a claim that it has made in advance.
+    /// </summary>
+    private void VoidClaimsTo(TableLock released)
+    {
+        if (_reservations.TryGetValue(released.Database, out var reservation) && reservation.Locks.Remove(released.Id))
+        {
+            foreach (var claim in reservation.Claims.FindAll(claim => claim.Target.Claim!.Lock == released.Id))
+            {
+                reservation.Claims.Remove(claim);
+                claim.IsResumed = false;
+                queue.RequestLock(claim, _term!.Value);
+            }
+        }
+    }
+
+    /// <summary>Queues the claim whose place has come, or ends the reservation if none has come in time. Needs the lane.</summary>
+    private void AdmitClaim(string database)
+    {
+        var reservation = _reservations[database];
+        var claims = reservation.Claims;
+        var holder = _all.Values.FirstOrDefault(one => one.Database == database && one.Grant is not null);
+        if (claims.Find(claim => IsAtItsPlace(claim) && (holder is null || MayReplace(claim, holder))) is { } next)
+        {
+            if (holder is not null)
+            {
+                End(holder, TransactionJournal.Overtaken);
+            }
+
+            claims.Remove(next);
+            reservation.End = time.DeadlineAfter(_claimMax);
+            queue.RequestLock(next, _term!.Value);
+        }
+        else if (reservation.End.HasPassed)
+        {
+            _reservations.Remove(database);
+            claims.ForEach(claim => End(claim, TransactionJournal.Overtaken));
+            queue.Reserve(database, isReserved: false);
+        }
+    }
+
+    /// <summary>
+    /// A node that responds keeps its lock. Otherwise a member that has left a group could end the others with its ticket.
+    /// </summary>
+    private bool MayReplace(TableLock claim, TableLock holder) =>
+        claim.Target.Claim!.Lock == holder.Id
+        && (!isConnected(holder.Origin) || (holder.AskedAt is { } askedAt && time.GetElapsedTime(askedAt) >= _resumptionMax));
+
+    /// <summary>Whether the database has exactly the content that a claim has seen. True for any other request.</summary>
+    private bool IsAtItsPlace(TableLock wanted) =>
+        wanted.Target.Claim switch
+        {
+            null => true,
+            { Predecessor: { } predecessor } => databases.LastTransactionOf(wanted.Database) == predecessor,
+            { Position: var position } => databases.PositionOf(wanted.Database) <= position,
+        };
+
+    /// <summary>Asks a holder's node whether it still needs the lock, or takes the lock away if that node is silent.</summary>
+    private void Watch(TableLock held)
+    {
+        var isAwaited = queue.IsAwaited(held);
+        var silenceMax =
+            !isAwaited ? limits.Lifetime
+            : isConnected(held.Origin) || limits.LockSilence < _resumptionMax ? limits.LockSilence
+            : _resumptionMax;
+        if (held.AskedAt is { } askedAt && time.GetElapsedTime(askedAt) >= silenceMax)
+        {
+            // Each of its waiting requests would block the others as long again. The node repeats them when it returns.
+            End(held, LostInSilence(held.Origin));
+            EndAll(one => one.Origin == held.Origin && one.Grant is null, reason: null);
+        }
+        else if (time.GetElapsedTime(held.RepliedAt) >= (isAwaited ? _awaitedPause : _idlePause))
+        {
+            held.RepliedAt = time.GetTimestamp();
+            held.AskedAt ??= held.RepliedAt;
+            Reply(held.Origin, new(_term!.Value, held.Id, held.Grant) { IsQuestion = true, IsAwaited = isAwaited });
+        }
+    }
+
+    private void EndAll(Func<TableLock, bool> which, Failure? reason) => _all.Values.Where(which).ToList().ForEach(one => End(one, reason));
+
+    /// <param name="reason">The error for its client; null if its node needs no reply.</param>
+    private void End(TableLock ended, Failure? reason)
+    {
+        _all.Remove(ended.Id);
+        queue.ReleaseLock(ended);
+        if (_reservations.TryGetValue(ended.Database, out var reservation))
+        {
+            var isTurnOver = !reservation.Claims.Remove(ended) && ended is { IsResumed: true, Grant: not null };
+            reservation.End = isTurnOver ? time.DeadlineAfter(_resumptionMax) : reservation.End;
+        }
+
+        if (reason is not null)
+        {
+            if (ended is { IsResumed: true, Grant: null })
+            {
+                instruments.TransactionResumed(hasSucceeded: false);
+            }
+
+            Reply(ended.Origin, new(_term!.Value, ended.Id, null, reason));
+        }
+
+        Signal(ended.Database);
+    }
+
+    /// <summary>Runs an event under the lock, and then what it has left for afterwards.</summary>
+    private void Change(Action change)
+    {
+        List<Action>? afterwards;
+        lock (_lock)
+        {
+            change();
+            (afterwards, _afterwards) = (_afterwards, null);
+        }
+
+        afterwards?.ForEach(action => action());
+    }
+
+    private void Reply(NodeId to, LockReply reply) => (_afterwards ??= []).Add(() => send(to, reply));
+
+    /// <summary>The scheduler sees the queue, but not the claims that wait outside of it.</summary>
+    private void Signal(string database)
+    {
+        var hasWork = _reservations.ContainsKey(database);
+        (_afterwards ??= []).Add(() => scheduler.TransactionChanged(database, hasWork));
+    }
+
+    /// <summary>The clients of a failed node are taking its transactions in one database to other nodes.</summary>
+    private sealed class Reservation
+    {
+        /// <summary>When other writers may continue, unless another claim is granted first.</summary>
+        public required Deadline End { get; set; }
+
+        /// <summary>The locks that may be claimed.</summary>
+        public HashSet<Guid> Locks { get; } = [];
+
+        /// <summary>The claims whose place has not come yet. They are in no queue.</summary>
+        public List<TableLock> Claims { get; } = [];
+    }
+}

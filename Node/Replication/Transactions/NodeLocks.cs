@@ -1,0 +1,311 @@
+using DistDb.Node.Commands;
+using DistDb.Node.Platform;
+using DistDb.Node.Raft;
+using DistDb.Node.Replication.Consensus;
+using DistDb.Node.Transport;
+
+namespace DistDb.Node.Replication.Transactions;
+
+/// <summary>How the wait for a write lock has ended. Without a failure and a membership, the leader has granted it.</summary>
+/// <param name="Failure">Why there is no lock, or null.</param>
+/// <param name="Membership">The group that has passed its own lock on instead, or null.</param>
+internal readonly record struct LockAnswer(Failure? Failure = null, GroupMembership? Membership = null);
+
+/// <summary>
+/// A write lock that this node has or waits for. It belongs to the node, because a group passes it from one transaction to the next. Only
+/// <see cref="NodeLocks"/> changes it.
+/// </summary>
+/// <param name="deadline">The end of the wait for it.</param>
+internal sealed class WriteLock(Guid id, LockTarget target, Deadline deadline, TaskCompletionSource<LockAnswer> answer)
+{
+    public Guid Id => id;
+
+    public LockTarget Target => target;
+
+    public Deadline Deadline => deadline;
+
+    public TaskCompletionSource<LockAnswer> Answer => answer;
+
+    /// <summary>The transaction that has it or waits for it.</summary>
+    public required Guid Holder { get; set; }
+
+    /// <summary>Orders the requests that may get their lock from a group instead; null for any other.</summary>
+    public long? GroupRank { get; set; }
+
+    /// <summary>The first grant; null while it waits.</summary>
+    public LockGrant? Grant { get; set; }
+
+    /// <summary>The timestamp of that grant.</summary>
+    public long GrantedAt { get; set; }
+
+    /// <summary>The term of the last leader that has granted it.</summary>
+    public Term GrantedIn { get; set; }
+
+    /// <summary>The timestamp of its last request.</summary>
+    public long SentAt { get; set; }
+
+    /// <summary>The timestamp of the leader's last reply.</summary>
+    public long HeardAt { get; set; }
+
+    /// <summary>Whether it was requested from a later leader too, which may have granted it again after its commit.</summary>
+    public bool IsResumed { get; set; }
+
+    /// <summary>Whether the leader has taken it away.</summary>
+    public bool IsLost { get; set; }
+
+    /// <summary>Whether other clients were waiting for it at the leader's last question.</summary>
+    public bool IsAwaited { get; set; }
+}
+
+/// <summary>
+/// The write locks of this node's transactions (docs/adr/0061). It asks the leader for them, answers the leader's questions, and asks each
+/// new leader again. Thread safe; it never calls other components while it holds its lock.
+/// </summary>
+/// <param name="resendInterval">A request without a reply is sent again after this time.</param>
+/// <param name="describeQuorum">Returns an explanation for clients of which nodes are missing.</param>
+/// <param name="isDiskHanging">Returns whether this node's disk hangs. It then neither keeps nor resumes a lock: a statement that hangs
+/// cannot be interrupted, and would hold up the writers of all nodes.</param>
+/// <param name="send">Sends a request to the leader, which may be this node.</param>
+internal sealed class NodeLocks(
+    TimeSpan resendInterval,
+    NodeState state,
+    NodeRuntime runtime,
+    Func<string> describeQuorum,
+    Func<bool> isDiskHanging,
+    Action<NodeId, LockRequest> send
+)
+{
+    /// <summary>The leader enforces the time limit, because it knows who is in the way. This much later, no reply will come.</summary>
+    private static readonly TimeSpan _grace = TimeSpan.FromSeconds(1);
+
+    /// <summary>The leader asks about each lock once a second. After this long without a question, some have not arrived.</summary>
+    private static readonly TimeSpan _unaskedMax = TimeSpan.FromMilliseconds(1200);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<Guid, WriteLock> _all = [];
+    private (NodeId Id, Term Term)? _leader;
+    private long _requestCount;
+
+    /// <summary>Raised with the transaction whose lock the leader has taken away, and with the reason.</summary>
+    public event Action<Guid, Failure>? Lost;
+
+    /// <summary>Whether this node knows a leader.</summary>
+    public bool HasLeader
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _leader is not null;
+            }
+        }
+    }
+
+    /// <summary>The error for a transaction that needs a majority.</summary>
+    public Failure NoLeader() =>
+        state.IsStopping
+            ? NodeAvailability.Stopping
+            : new(
+                FailureCode.NoQuorum,
+                $"The transaction was not begun: {describeQuorum()} Begin it again when more nodes are up. Until then, only reads with "
+                    + "the consistency \"local\" work."
+            );
+
+    /// <summary>Asks for a lock. The caller must <see cref="Release"/> it, whatever its answer is.</summary>
+    /// <param name="holder">The transaction that wants it.</param>
+    /// <param name="mayJoinGroup">Whether a group may pass its own lock on instead.</param>
+    public WriteLock Request(Guid holder, LockTarget target, Deadline deadline, bool mayJoinGroup)
+    {
+        WriteLock wanted = new(runtime.NewGuid(), target, deadline, runtime.NewCompletion<LockAnswer>()) { Holder = holder };
+        Send(() =>
+        {
+            wanted.GroupRank = mayJoinGroup ? ++_requestCount : null;
+            _all.Add(wanted.Id, wanted);
+            return RequestsFor([wanted]);
+        });
+        if (state.IsStopping)
+        {
+            Stop();
+        }
+
+        return wanted;
+    }
+
+    /// <summary>Gives a lock up, or ends the wait for it. Does nothing the second time.</summary>
+    /// <param name="isCommitted">Whether its commit has returned it, so that the leader needs no message.</param>
+    public void Release(WriteLock ended, bool isCommitted = false) => End(ended, TransactionRunner.Interrupted, isCommitted);
+
+    /// <summary>Withdraws the oldest request for a database that may join a group. The caller must answer it.</summary>
+    /// <param name="held">The group's lock, which now belongs to the transaction of that request.</param>
+    /// <returns>Null if there is none, or if the group has lost its lock.</returns>
+    public WriteLock? PassOn(WriteLock held)
+    {
+        lock (_lock)
+        {
+            var oldest = _all
+                .Values.Where(one => one is { Grant: null, GroupRank: not null } && one.Target.Database == held.Target.Database)
+                .MinBy(one => one.GroupRank);
+            if (oldest is null || held.IsLost)
+            {
+                return null;
+            }
+
+            _all.Remove(oldest.Id);
+            held.Holder = oldest.Holder;
+            return oldest;
+        }
+    }
+
+    /// <summary>Tells the leader that a request which has got its lock from a group no longer waits.</summary>
+    public void Withdraw(WriteLock passed) => Send(() => Message(passed, LockAction.Release));
+
+    /// <summary>
+    /// The holder of a lock has executed a statement. A slow sync can block the thread that receives the leader's questions, so the node
+    /// then answers unasked. If that lasts, it assumes that others wait, or no time limit would end the transaction.
+    /// </summary>
+    public void NoteActive(WriteLock held)
+    {
+        var time = runtime.Time;
+        if (time.GetElapsedTime(held.HeardAt) >= _unaskedMax && time.GetElapsedTime(held.SentAt) >= resendInterval)
+        {
+            Send(() =>
+            {
+                (held.SentAt, held.IsAwaited) = (
+                    time.GetTimestamp(),
+                    held.IsAwaited || (_leader is not null && time.GetElapsedTime(held.HeardAt) >= 4 * _unaskedMax)
+                );
+                return IsUnanswered(held) ? RequestsFor([held]) : Message(held, LockAction.Keep);
+            });
+        }
+    }
+
+    /// <summary>Processes a reply of the leader.</summary>
+    public void Receive(LockReply reply)
+    {
+        WriteLock? known = null;
+        var wasWaiting = false;
+        Send(() =>
+        {
+            if (reply.Term != _leader?.Term)
+            {
+                return [];
+            }
+
+            if (!_all.TryGetValue(reply.Lock, out known))
+            {
+                // The release was lost, a request has arrived late, or this node was restarted.
+                return reply.Grant is null ? [] : [new(reply.Term, reply.Lock, LockAction.Release)];
+            }
+
+            wasWaiting = known.Grant is null;
+            (known.IsLost, known.IsAwaited, known.GrantedIn) = (reply.Grant is null, reply.IsAwaited, reply.Term);
+            known.HeardAt = runtime.Time.GetTimestamp();
+            if (wasWaiting)
+            {
+                (known.Grant, known.GrantedAt, known.GroupRank) = (reply.Grant, runtime.Time.GetTimestamp(), null);
+            }
+
+            return reply.IsQuestion && !isDiskHanging() ? Message(known, LockAction.Keep) : [];
+        });
+        if (wasWaiting)
+        {
+            known!.Answer.TrySetResult(new(reply.Failure));
+        }
+        else if (known is not null && reply.Failure is { } failure)
+        {
+            Lost?.Invoke(known.Holder, failure);
+        }
+    }
+
+    /// <summary>
+    /// Sends all requests to a new leader at once. That does not wait for the clients, because the leader soon executes the writes that
+    /// have waited for their locks. It includes the locks whose commits have no result, which would otherwise lose their places.
+    /// </summary>
+    public void LeadershipChanged(Leadership leadership) =>
+        Send(() =>
+        {
+            _leader = leadership.Leader is { } leader ? (leader, leadership.Term) : null;
+            var requests = RequestsFor(_all.Values.Where(IsUnanswered).OrderBy(one => one.Grant is null).ThenBy(one => one.GroupRank));
+            var count = requests.Count(request => request.IsResumption);
+            return leadership.IsLeader ? requests : [.. requests, new(leadership.Term, Guid.Empty, LockAction.Announce) { Count = count }];
+        });
+
+    /// <summary>Repeats the requests without a reply, and ends those past their deadline. Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        EndWaiting(one => one.Deadline.Plus(_leader is null ? TimeSpan.Zero : _grace).HasPassed);
+        Send(() => RequestsFor(_all.Values.Where(one => IsUnanswered(one) && runtime.Time.GetElapsedTime(one.SentAt) >= resendInterval)));
+    }
+
+    /// <summary>Ends all waits, once the node is stopping.</summary>
+    public void Stop() => EndWaiting(_ => true);
+
+    private void EndWaiting(Func<WriteLock, bool> which)
+    {
+        List<WriteLock> ended;
+        lock (_lock)
+        {
+            ended = [.. _all.Values.Where(one => one.Grant is null && which(one))];
+        }
+
+        ended.ForEach(one => End(one, NoLeader(), isCommitted: false));
+    }
+
+    /// <param name="reason">The answer if it still waits.</param>
+    private void End(WriteLock ended, Failure reason, bool isCommitted)
+    {
+        var wasKnown = false;
+        Send(() => (wasKnown = _all.Remove(ended.Id)) && (ended.IsResumed || !isCommitted) ? Message(ended, LockAction.Release) : []);
+        if (wasKnown)
+        {
+            ended.Answer.TrySetResult(new(reason));
+        }
+    }
+
+    /// <summary>Whether the current leader has not replied to a request for a lock. The caller holds the lock.</summary>
+    private bool IsUnanswered(WriteLock one) => one.GrantedIn != _leader?.Term;
+
+    /// <summary>The caller holds the lock.</summary>
+    private List<LockRequest> RequestsFor(IEnumerable<WriteLock> locks)
+    {
+        List<LockRequest> requests = [];
+        foreach (var one in _leader is null ? [] : locks.Where(one => one.Grant is null || !isDiskHanging()))
+        {
+            var isHeld = one.Grant is not null;
+            (one.SentAt, one.IsResumed) = (runtime.Time.GetTimestamp(), isHeld);
+            requests.Add(
+                new(_leader!.Value.Term, one.Id, isHeld ? LockAction.Resume : LockAction.Acquire)
+                {
+                    Holder = one.Holder,
+                    Target = isHeld ? one.Target with { Claim = null } : one.Target,
+                    RemainingMs = isHeld ? int.MaxValue : (int)one.Deadline.Remaining.TotalMilliseconds,
+                }
+            );
+        }
+
+        return requests;
+    }
+
+    /// <summary>The caller holds the lock.</summary>
+    private List<LockRequest> Message(WriteLock about, LockAction action) =>
+        _leader is var (_, term) ? [new(term, about.Id, action) { Holder = about.Holder }] : [];
+
+    /// <summary>
+    /// Runs an event under the lock, and sends its messages afterwards. Without a known leader nothing is sent: a leader that this node no
+    /// longer hears may still hear it, and would let it keep a lock that it cannot use.
+    /// </summary>
+    private void Send(Func<List<LockRequest>> change)
+    {
+        List<LockRequest> messages;
+        NodeId? leader;
+        lock (_lock)
+        {
+            (messages, leader) = (change(), _leader?.Id);
+        }
+
+        foreach (var message in leader is null ? [] : messages)
+        {
+            send(leader!.Value, message);
+        }
+    }
+}
