@@ -47,6 +47,12 @@ print_slowest_classes() {
   echo
 }
 
+# These come last, because a service that runs CI may keep only the end of the output.
+print_failed_tests() {
+  awk '/^  Failed DistDb/ { print; left = 2; next } left > 0 && !/Error Message:/ { print; left-- }' "$phase_logs"/*.log |
+    cut -c 1-220 | sed -n 1,12p
+}
+
 summarize_phases() {
   local status=$? result=ok
   wait
@@ -57,6 +63,7 @@ summarize_phases() {
     cat "$phase_logs/results"
     ((status == 0)) || result=FAILED
     printf '%-6s %6s  total\n' "$result" "$(format_duration "$SECONDS")"
+    print_failed_tests
     sed -nE 's/^(Passed|Failed)! +- Failed: +([0-9]+), Passed: +([0-9]+).*/\3 \2/p' "$phase_logs"/*.log |
       awk '{ passed += $1; failed += $2 } END { if (NR > 0) print passed " passed, " failed " failed" }'
   fi
