@@ -8,7 +8,7 @@ using DistDb.Tests.Checkers.Linearizability;
 namespace DistDb.Tests.Simulator.Workloads;
 
 /// <summary>
-/// A transaction meets a change of the leader, or the stop of its own node, at a difficult moment (ADR 61). During random faults, a
+/// A transaction meets another writer, a change of the leader, or the stop of its own node at a difficult moment (ADR 61). During random faults, a
 /// transaction is always allowed to fail. Here there are no other faults, so only one outcome is right.
 /// </summary>
 /// <param name="cluster">The cluster, which is healthy and has at least three voters.</param>
@@ -23,7 +23,7 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
     /// <summary>The database.</summary>
     public string Name { get; } = $"counter{cluster.NextNumber()}";
 
-    public override IReadOnlyList<string> Schema => [.. FileDamage.Schema, "CREATE TABLE counter AS SELECT 0 AS n"];
+    public override IReadOnlyList<string> Schema => [.. FileDamage.Schema, "CREATE TABLE counter AS SELECT 0 AS n, 0 AS time"];
 
     private TransactionOptions Immediate =>
         new()
@@ -32,6 +32,8 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
             Client = ClientAddress.Application,
             Mode = TransactionMode.Immediate,
         };
+
+    private TransactionOptions Concurrent => Immediate with { Mode = TransactionMode.Concurrent };
 
     public override IEnumerable<Task> Start(CancellationToken stop)
     {
@@ -43,7 +45,11 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
             MissOutcomeAsync,
             RestoreAsync,
             ExceedTimeLimitAsync,
-            StopOriginAsync
+            StopOriginAsync,
+            CommitTogetherAsync,
+            FollowLaterWriteAsync,
+            LoseReleaseAsync,
+            ResumeTooLateAsync
         );
         return [trial(origin, leader)];
     }
@@ -116,7 +122,7 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
         }
 
         WriteResult? restored = null;
-        var result = await TransactAsync(origin.Process!, Immediate with { Mode = TransactionMode.Concurrent }, Increment, async () =>
+        var result = await TransactAsync(origin.Process!, Concurrent, Increment, async () =>
         {
             using var requests = Cluster.Network.Drop(letter => letter.Message is LockRequest);
             await HandOverAsync(leader);
@@ -163,9 +169,74 @@ internal sealed class InterruptedTransaction(RandomCluster cluster, Func<Simulat
         }
     }
 
-    private async Task IncrementAsync()
+    /// <summary>Two commits without the lock wait for a holder that rolls back, so both reach the same position in one entry.</summary>
+    private async Task CommitTogetherAsync(SimulatedMachine origin, SimulatedMachine leader)
     {
-        await Cluster.PersistAsync(RandomCluster.Write(Name, Increment));
+        using var holder = await BeginAsync(Random.Pick(Cluster.Members.Except([origin, leader]).ToList()), Immediate);
+        var commits = Task.WhenAll(
+            from machine in new[] { origin, leader }
+            select TransactAsync(machine.Process!, Concurrent, $"{Increment} RETURNING n")
+        );
+        await DelayAsync(0.3);
+        holder.Dispose();
+        var count = (await commits).Count(result => result is WriteResult.Done);
+        var values = (await commits).OfType<WriteResult.Done>().Select(done => done.Results[0].Rows!.Rows[0][0].Integer);
+        Require(values.Distinct().Count() == count, "Two transactions have committed the same value of the counter.");
+        _committedCount += count;
+    }
+
+    /// <summary>A transaction without the lock commits after a write that began later. Neither counts if the time goes back.</summary>
+    private async Task FollowLaterWriteAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        const string Stamp = "UPDATE counter SET n = n + (unixepoch('subsec') >= time), time = unixepoch('subsec')";
+        var result = await TransactAsync(origin.Process!, Concurrent, Stamp, async () =>
+        {
+            await DelayAsync(0.2);
+            await IncrementAsync(Stamp);
+        });
+        RequireCommitted(result, "that has followed another write");
+    }
+
+    /// <summary>The leader never hears of a rollback.</summary>
+    private async Task LoseReleaseAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        var holder = await BeginAsync(origin, Immediate);
+        using (Cluster.Network.Drop(letter => letter.Message is LockRequest))
+        {
+            holder.Dispose();
+        }
+
+        var started = Cluster.Loop.Now;
+        await IncrementAsync();
+        Require(Cluster.Loop.Now - started < TimeSpan.FromSeconds(1.5), "A lost message has kept the write lock of a rollback.");
+    }
+
+    /// <summary>A client brings its ticket to a new leader, after another client has written.</summary>
+    private async Task ResumeTooLateAsync(SimulatedMachine origin, SimulatedMachine leader)
+    {
+        TransactionTicket? ticket;
+        using (var first = await BeginAsync(origin, Immediate with { WantsTickets = true }))
+        {
+            ticket = first.CreateTicket();
+        }
+
+        await IncrementAsync();
+        await HandOverAsync(leader);
+        using var resumed = origin.Node!.Transactions.Open(Immediate with { Resumes = ticket }, out _)!;
+        Require(await resumed.BeginAsync(Cluster.RequestTimeout, default) is not null, "A lock was resumed after another client's write.");
+    }
+
+    private async Task<Transaction> BeginAsync(SimulatedMachine machine, TransactionOptions options)
+    {
+        var transaction = machine.Node!.Transactions.Open(options, out var failure);
+        failure ??= await transaction!.BeginAsync(Cluster.RequestTimeout, default);
+        Require(failure is null, $"A transaction could not begin in a healthy cluster: {failure}");
+        return transaction!;
+    }
+
+    private async Task IncrementAsync(string sql = Increment)
+    {
+        await Cluster.PersistAsync(RandomCluster.Write(Name, sql));
         _committedCount++;
     }
 

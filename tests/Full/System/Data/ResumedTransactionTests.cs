@@ -31,7 +31,11 @@ public sealed class ResumedTransactionTests
         var waiting = other.ExecAsync("INSERT INTO t(n) VALUES (0)");
 
         origin.Kill();
-        await Task.Delay(TimeSpan.FromSeconds(2));
+        await cluster.WaitUntilAsync("the provider has resumed it by itself", async () =>
+        {
+            var metrics = await Task.WhenAll(cluster.Nodes.Except([origin]).Select(node => node.GetAsync("/metrics")));
+            return metrics.Any(answer => answer.Text.Contains("distdb_transaction_resumptions_total{outcome=\"resumed\"} 1"));
+        });
 
         waiting.IsCompleted.Should().BeFalse("the transaction has its lock back");
         await transaction.RollbackAsync("s");
