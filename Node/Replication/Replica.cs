@@ -146,7 +146,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             );
             var host = new LaneHost(Databases, Applied, local, name => Verdicts!.IsDoubted(name), () => Workers!.StartWorker());
             var parallelMax = Math.Max(WriteWorkers.ParallelMin, runtime.ProcessorCount);
-            var resumptions = new ResumptionWait(() => Directory.Peers.Where(peer => transport.StateOf(peer).IsConnected), time);
+            var resumptions = new ResumptionWait(() => Directory.Peers.Where(peer => transport.StateOf(peer).IsReachable), time);
             Scheduler = new(queue, Pending, Position, Health, resumptions, Log, checkpoints, host, parallelMax, time);
             Pinner = new(Databases, Scheduler, Position, options.RequestTimeout, time);
 

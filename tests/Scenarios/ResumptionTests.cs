@@ -224,6 +224,35 @@ public sealed class ResumptionTests
     }
 
     [Scenario]
+    public async Task A_statement_that_hangs_on_the_disk_does_not_keep_the_write_lock()
+    {
+        await using var cluster = await StartWithDefaultLimitsAsync();
+        using var transaction = await BeginAsync(cluster, _immediate with { Duration = TimeSpan.FromMinutes(5) }, Increment);
+        cluster.Machines[1].Disk.Hangs = true;
+        await TenantCluster.DoAsync(cluster, 0, "b", $"UPDATE t SET n = length('{new string('x', 100_000)}')");
+        await cluster.UntilAsync(() => cluster[1].Monitor.View.IsDiskHanging, "node 1 has noticed its disk");
+
+        // Only the leader can end a transaction that is not idle.
+        transaction.KeepAlive();
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromSeconds(2.3), cluster.Time);
+
+        cluster.Machines[1].Disk.Hangs = false;
+        (await transaction.CommitAsync(_limit, default)).Should().BeOfType<WriteResult.NotDone>();
+    }
+
+    [Scenario]
+    public async Task The_new_leader_does_not_wait_for_a_node_that_was_already_silent()
+    {
+        await using var cluster = await StartAsync();
+        using var silence = cluster.Network.Drop(letter => letter.From == 1);
+        await Task.Delay(TimeSpan.FromSeconds(1.5), cluster.Time);
+
+        await cluster[0].Replica.Raft.TransferLeadershipAsync();
+
+        await TenantCluster.DoAsync(cluster, 2, "a", Increment).WaitAsync(TimeSpan.FromMilliseconds(200), cluster.Time);
+    }
+
+    [Scenario]
     public async Task A_node_that_hears_nothing_does_not_keep_the_write_lock_with_its_messages()
     {
         await using var cluster = await StartWithDefaultLimitsAsync();

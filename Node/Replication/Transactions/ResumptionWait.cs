@@ -8,11 +8,11 @@ namespace DistDb.Node.Replication.Transactions;
 /// Keeps a new leader from executing writes until the other nodes have asked it for their write locks (docs/adr/0061). Otherwise a writer
 /// that has waited for the write lock could overtake its holder, whose node is only a little slower. Thread safe.
 /// </summary>
-/// <param name="findPeers">Returns the connected peers that would report.</param>
+/// <param name="findPeers">Returns the peers that would report. One that was silent before the election would only add its delay.</param>
 /// <param name="time">The clock.</param>
 internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimeProvider time)
 {
-    /// <summary>A node that is frozen or cut off delays the first writes of each term by this much.</summary>
+    /// <summary>A node that has just frozen or been cut off delays the first writes of a term by this much.</summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromMilliseconds(400);
 
     private readonly Lock _lock = new();
@@ -91,10 +91,10 @@ internal sealed class ResumptionWait(Func<IEnumerable<NodeId>> findPeers, TimePr
         }
 
         // A leader that has handed over usually stops right afterwards.
-        HashSet<NodeId> connected = [.. findPeers()];
+        HashSet<NodeId> reachable = [.. findPeers()];
         lock (_lock)
         {
-            var isComplete = _awaited.All(node => node.Value.Arrived.Count >= node.Value.AnnouncedCount || !connected.Contains(node.Key));
+            var isComplete = _awaited.All(node => node.Value.Arrived.Count >= node.Value.AnnouncedCount || !reachable.Contains(node.Key));
             if (_awaited.Count == 0 || !(_end.HasPassed || isComplete))
             {
                 return;
