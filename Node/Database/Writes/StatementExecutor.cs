@@ -344,6 +344,8 @@ internal sealed class StatementExecutor(
         if (prepared.Summary == StatementSummary.Vacuum)
         {
             schema.OnChanging();
+            schema.FlushVirtualTables();
+            schema.VirtualTables.OnClosed();
             var unfinished = new TableRepacker(connection).Run();
             compactor.Request();
             return unfinished;

@@ -6,13 +6,19 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Executes <c>VACUUM</c>: fills the pages of the user's tables and indexes, so that fewer are needed. The rows of each table are copied
-/// aside, deleted, and inserted again with their rowids. SQLite's own <c>VACUUM</c> cannot be part of a transaction, and changes rowids and
+/// to a temporary table, deleted, and inserted again with their rowids. SQLite's own <c>VACUUM</c> cannot be part of a transaction, and changes rowids and
 /// the order of the schema. This one is an ordinary write, so it has a time limit, is atomic, and does not affect readers.
 /// </summary>
 internal sealed class TableRepacker(Connection connection)
 {
+    private const string SavedIndexes = $"temp.{InternalSchema.Prefix}indexes";
+
+    /// <summary>The indexes of constraints have no statement, and SQLite cannot load their table without them.</summary>
+    private const string DeclaredIndexes = "FROM main.sqlite_master WHERE type = 'index' AND sql IS NOT NULL";
+
     /// <summary>
-    /// Repacks the tables, except internal and virtual ones and those with generated columns. The caller reloads the schema.
+    /// Repacks the tables, except internal and virtual ones and those with generated columns. This closes the virtual tables, which
+    /// must have no cached data.
     /// </summary>
     /// <returns>Why it failed, or null. After a failure, the caller must roll it back.</returns>
     /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
@@ -23,19 +29,13 @@ internal sealed class TableRepacker(Connection connection)
         // The rows stay the same, so nothing may react to them.
         (connection.Capture, connection.EnforcesForeignKeys) = (null, false);
         connection.EnableTriggers(false);
+        connection.HasUsedTemporaryTables = true;
         connection.RunInternal("PRAGMA ignore_check_constraints = ON");
         try
         {
-            foreach (var (table, sql) in Plan())
-            {
-                connection.Limit.BeginStatement();
-                if (connection.RunForClient(sql) is { } failure)
-                {
-                    return failure with { Detail = $"VACUUM failed at the table {SqlName.Quote(table)}: {failure.Detail}" };
-                }
-            }
-
-            return null;
+            var tables = Plan();
+            return WithoutIndexes(() => RunAll(tables.SelectMany(table => table.Statements.Select(sql => (table.Name, sql)))))
+                ?? RunAll(tables.Select(table => (table.Name, $"REINDEX main.{SqlName.Quote(table.Name)}")));
         }
         finally
         {
@@ -43,6 +43,45 @@ internal sealed class TableRepacker(Connection connection)
             connection.EnableTriggers(true);
             connection.RunInternal("PRAGMA ignore_check_constraints = OFF");
         }
+    }
+
+    private Failure? RunAll(IEnumerable<(string Table, string Sql)> statements)
+    {
+        foreach (var (table, sql) in statements)
+        {
+            connection.Limit.BeginStatement();
+            if (connection.RunForClient(sql) is { } failure)
+            {
+                return failure with { Detail = $"VACUUM failed at the table {SqlName.Quote(table)}: {failure.Detail}" };
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Takes the indexes out of the schema for a while; their pages stay as they are. Otherwise each insert would add an entry at a random
+    /// place of each index, which takes longer than all the rest. DROP INDEX would change the order of the schema, and lose statistics.
+    /// </summary>
+    private Failure? WithoutIndexes(Func<Failure?> run)
+    {
+        const string Columns = "type, name, tbl_name, rootpage, sql";
+        var lastInsertId = connection.LastInsertId;
+        connection.RunInternal($"CREATE TABLE {SavedIndexes} AS SELECT rowid AS id, {Columns} {DeclaredIndexes}");
+        connection.EditSchema($"DELETE {DeclaredIndexes}");
+        connection.ForgetSchema();
+        var failure = run();
+
+        // Also after a failure. An interactive transaction continues, and its next write must not miss the indexes.
+        if (connection.InTransaction)
+        {
+            connection.EditSchema($"INSERT INTO main.sqlite_master(rowid, {Columns}) SELECT * FROM {SavedIndexes}");
+            connection.RunInternal($"DROP TABLE {SavedIndexes}");
+        }
+
+        connection.ForgetSchema();
+        connection.LastInsertId = lastInsertId;
+        return failure;
     }
 
     /// <summary>The statements that copy a table's rows aside, and those that replace its rows with the copy.</summary>
@@ -58,27 +97,25 @@ internal sealed class TableRepacker(Connection connection)
         );
     }
 
-    private List<(string Table, string Sql)> Plan()
+    private List<(string Name, string[] Statements)> Plan()
     {
-        var names = connection.ReadTexts("SELECT name FROM main.sqlite_master").ToHashSet(StringComparer.OrdinalIgnoreCase);
-        var unused = Enumerable.Range(0, int.MaxValue).Select(i => $"vacuum_{i}").Where(name => !names.Contains(name)).Take(2).ToArray();
-
         // Inserts would raise counters of AUTOINCREMENT that a client has lowered.
-        var (saveCounters, restoreCounters) = names.Contains("sqlite_sequence")
-            ? Copy("main.sqlite_sequence", ["rowid", "name", "seq"], unused[0])
-            : ([], []);
-        List<(string, string)> plan = [.. saveCounters.Select(sql => ("sqlite_sequence", sql))];
+        var (saveCounters, restoreCounters) =
+            connection.ReadTexts("SELECT name FROM main.sqlite_master WHERE name = 'sqlite_sequence'").Count > 0
+                ? Copy("main.sqlite_sequence", ["rowid", "name", "seq"], $"temp.{InternalSchema.Prefix}counters")
+                : ([], []);
+        List<(string, string[])> plan = [];
         foreach (var table in ChangedTable.LoadAll(connection))
         {
             var name = $"main.{SqlName.Quote(table.Name)}";
             if (FindColumns(table, name) is { } columns)
             {
-                var (save, restore) = Copy(name, columns, unused[1]);
-                plan.AddRange(save.Concat(restore).Append($"REINDEX {name}").Select(sql => (table.Name, sql)));
+                var (save, restore) = Copy(name, columns, $"temp.{InternalSchema.Prefix}rows");
+                plan.Add((table.Name, [.. save, .. restore]));
             }
         }
 
-        return [.. plan, .. restoreCounters.Select(sql => ("sqlite_sequence", sql))];
+        return saveCounters is [] ? plan : [("sqlite_sequence", saveCounters), .. plan, ("sqlite_sequence", restoreCounters)];
     }
 
     /// <summary>The columns from which a table's rows can be inserted again, as SQL; null if that is not possible.</summary>

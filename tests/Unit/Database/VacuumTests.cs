@@ -83,6 +83,26 @@ public sealed class VacuumTests : IDisposable
     }
 
     [Fact]
+    public void Indexes_keep_their_rows_in_the_schema_their_statistics_and_their_constraints()
+    {
+        _database.Do(
+            "CREATE TABLE t (a UNIQUE, b)",
+            "CREATE UNIQUE INDEX \"by b\" ON t (-b) WHERE b > 0",
+            "CREATE TABLE later (a)",
+            $"{Numbers} INSERT INTO t SELECT i, i * 7919 % 10007 FROM n",
+            "ANALYZE"
+        );
+        const string Schema = "SELECT group_concat(rowid || name) || (SELECT group_concat(stat) FROM sqlite_stat1) FROM sqlite_master";
+        var before = _database.Value(Schema);
+
+        _database.Do("VACUUM", "INSERT OR IGNORE INTO t VALUES (0, 7919), (-1, 20000)");
+
+        _database.Value(Schema).Should().Be(before);
+        _database.Value("SELECT count(*) FROM t").Integer.Should().Be(10_001);
+        _database.Value("PRAGMA integrity_check").Text.Should().Be("ok");
+    }
+
+    [Fact]
     public void Generated_columns_are_not_computed_again()
     {
         _database.Do(
