@@ -70,6 +70,9 @@ internal sealed unsafe class Connection : IDisposable
                 throw StorageFailed(code);
             }
 
+            // SQLite's default of 48 KB would be a third of an idle database's memory. Statements that are kept use it only while they run.
+            const int WriterLookasideSlots = 8;
+            _ = forWrites ? Sqlite.SetLookaside(_handle, WriterLookasideSlots) : Sqlite3.Ok;
             _file = CountedVfs.FileOf(Sqlite, _handle);
             Meter = CountedVfs.MeterOf(_file);
             _ = Sqlite.sqlite3_extended_result_codes(_handle, 1);
@@ -274,6 +277,12 @@ internal sealed unsafe class Connection : IDisposable
         }
     }
 
+    /// <summary>Keeps <see cref="Dispose"/> from copying the write-ahead log into the file, which would sync both.</summary>
+    public void KeepWalAtClose() => Configure(SqliteConfig.NoCheckpointOnClose, 1);
+
+    /// <summary>Frees the cached pages that are not in use.</summary>
+    public void ReleaseCache() => _ = Sqlite.sqlite3_db_release_memory(_handle);
+
     /// <summary>Whether triggers are executed.</summary>
     public void EnableTriggers(bool isOn) => Configure(SqliteConfig.Triggers, isOn ? 1 : 0);
 
@@ -305,6 +314,9 @@ internal sealed unsafe class Connection : IDisposable
 
     /// <summary>Whether the open file was deleted or replaced by another one. Thread safe, until the connection is disposed.</summary>
     public bool HasMoved => CountedVfs.HasMoved(_file);
+
+    /// <summary>Whether the pages of the file have checksums.</summary>
+    public bool HasChecksums => CountedVfs.HasChecksums(_file);
 
     /// <summary>SQLite's message for the last error.</summary>
     public string ErrorMessage

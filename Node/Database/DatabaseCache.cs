@@ -21,8 +21,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <summary>The most databases to close at once, because a request or a lane waits for it.</summary>
     private const int ClosedAtOnce = 8;
 
-    /// <summary>How many databases are closed before their memory, about 50 MB, is returned to the operating system.</summary>
-    private const int ClosedPerTrim = 256;
+    /// <summary>How many databases are closed or give up their cache before their memory is returned to the operating system.</summary>
+    private const int FreedPerTrim = 128;
 
     private readonly NodeRuntime _runtime = DiskAccount.RuntimeOf(folder);
 
@@ -39,11 +39,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private TaskCompletionSource? _reopened;
     private volatile ReplicaDatabase? _cluster;
 
-    // The closings that may sync, and how they have failed. Only a lane can stop the node or begin a repair, but queries close files too.
-    private readonly List<Task> _closings = [];
-    private volatile ExceptionDispatchInfo? _failedSync;
-    private volatile ExceptionDispatchInfo? _foundDamage;
-    private int _closeCount;
+    private int _freedCount;
 
     // The sizes of closed files, which do not change. Read without the lock.
     private readonly ConcurrentDictionary<string, long> _closedBytes = [];
@@ -52,6 +48,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     {
         Query,
         Snapshot,
+        Sync,
         Write,
     }
 
@@ -131,13 +128,35 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <exception cref="StorageFailedException">It cannot be opened, or was changed while it was closed.</exception>
     public DatabaseLease LeaseForWriting(string name) => Lease(name, Purpose.Write);
 
-    /// <summary>Keeps a database open for its lane, if it is open and was written since; otherwise returns null.</summary>
-    public DatabaseLease? LeaseIfWritten(string name)
+    /// <summary>Keeps a database open for its lane, if it is open; otherwise returns null.</summary>
+    public DatabaseLease? LeaseIfOpen(string name)
     {
         using (_runtime.Enter(_lock))
         {
-            return Find(name) is { } database && (database.IsUsedByWriter || database == _cluster) ? Lease(database, Purpose.Write) : null;
+            return Find(name) is { } database ? Lease(database) : null;
         }
+    }
+
+    /// <summary>
+    /// Keeps a database open for a sync; null if this process has left no write-ahead log of it. A closed one is opened, because the
+    /// operating system may forget a failed write of a closed file. Its log then ends early, which only an opening can notice.
+    /// </summary>
+    /// <returns>Also null if it is being dropped, or cannot be opened for a reason that says nothing about its log. Such a file must not
+    /// stop the node while no client needs it.</returns>
+    /// <inheritdoc cref="LeaseForWriting" path="/exception"/>
+    public DatabaseLease? LeaseToSync(string name)
+    {
+        try
+        {
+            return list.HasFile(name) ? Lease(name, Purpose.Sync) : null;
+        }
+        catch (StorageFailedException e) when (!list.HasFile(name) || IsOnlyUnavailable(e))
+        {
+            return null;
+        }
+
+        static bool IsOnlyUnavailable(StorageFailedException e) =>
+            e.IsOfChecksum || e.IsDiskFull || (e.SqliteCode & 0xff) is SqliteErrors.Busy or SqliteErrors.CannotOpen;
     }
 
     /// <summary>A database if it is open, or null.</summary>
@@ -152,9 +171,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     /// <inheritdoc cref="DatabaseSet.LeaseAsync"/>
     public async Task<DatabaseLease?> LeaseAsync(string name, CancellationToken cancellationToken)
     {
-        // Each query may add a connection with two files. If queries left the written databases to the lanes, a report over all tenants
+        // Each query may add a connection with two files. If queries left the closing to the lanes, a report over all tenants
         // would open files faster than those close them, and use up the file handles.
-        SyncAndCloseExcess();
+        CloseExcess();
         DatabaseLease? lease;
         while (TryLease(name, Purpose.Query, out lease) is { } change)
         {
@@ -197,7 +216,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             throw;
         }
 
-        database.IsUsedByWriter = true;
         using (_runtime.Enter(_lock))
         {
             _open[name] = _byUse.AddLast(database);
@@ -350,7 +368,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
         finally
         {
-            EndChange(name, null, new(FileStamp.Of(PathOf(name)), IsChecked: false));
+            EndChange(name, null, new(FileStamp.Of(PathOf(name)), IsChecked: false, HasLog: false));
         }
     }
 
@@ -377,7 +395,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
             }
 
             database = Open(name);
-            return Lease(database, Purpose.Write);
+            return Lease(database);
         }
         finally
         {
@@ -386,33 +404,51 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>
-    /// Syncs and closes the least recently used databases if too many are open. Lanes call it after each step. It also throws the error of
-    /// a query's thread that has failed to close one.
-    /// </summary>
-    /// <exception cref="StorageFailedException">The storage failed: the node must stop.</exception>
-    /// <exception cref="DatabaseTamperedException">Another program has changed a file.</exception>
+    /// <summary>Closes the least recently used databases if too many are open. Lanes call it after each step.</summary>
     public void CloseExcess()
     {
-        SyncAndCloseExcess();
-        ThrowCloseFailure();
+        for (var i = 0; i < ClosedAtOnce && HasExcess && TakeExcess() is { } database; i++)
+        {
+            Close(database);
+        }
     }
 
     /// <summary>
-    /// Waits for the databases that other threads are closing, and throws if a sync has failed. A checkpoint must call it. After a failed
-    /// sync, the next one can report success for pages that are lost, and the checkpoint would let the log delete their only copy.
+    /// Notes that a database was closed, or has given up its cache. glibc has several heaps, and reuses free memory only within one. The
+    /// next database may be used by a thread with another heap, so in time each heap would be large enough for all open databases.
     /// </summary>
-    /// <inheritdoc cref="CloseExcess" path="/exception"/>
-    public void ConfirmClosings()
+    public void NoteFreed()
     {
-        Task[] closings;
+        if (Interlocked.Increment(ref _freedCount) % FreedPerTrim == 0)
+        {
+            HostSystem.Current.TrimHeap();
+        }
+    }
+
+    /// <summary>
+    /// Copies the write-ahead logs of the closed databases into their files, so that each file of a stopped node is complete by itself.
+    /// No lane may be running.
+    /// </summary>
+    public void CopyClosedLogs()
+    {
+        string[] names;
         using (_runtime.Enter(_lock))
         {
-            closings = [.. _closings];
+            names = [.. _closed.Where(file => file.Value.HasLog).Select(file => file.Key)];
         }
 
-        Array.ForEach(closings, closing => _runtime.Wait(closing));
-        ThrowCloseFailure();
+        foreach (var name in names)
+        {
+            try
+            {
+                using var lease = LeaseToSync(name);
+                _ = lease?.Writer.Checkpoint();
+            }
+            catch (Exception e) when (e is StorageFailedException or DatabaseTamperedException or IOException)
+            {
+                // The write-ahead log stays, as after a crash. The Raft log still has its entries, and the next start examines the file.
+            }
+        }
     }
 
     /// <summary>
@@ -507,7 +543,8 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 return change.Task;
             }
 
-            if (purpose == Purpose.Query && !list.Names.Contains(name))
+            var needsNoSync = purpose == Purpose.Sync && Find(name) is null && !_closed.GetValueOrDefault(name).HasLog;
+            if (needsNoSync || (purpose == Purpose.Query && !list.Names.Contains(name)))
             {
                 return null;
             }
@@ -518,7 +555,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
                 throw new StorageFailedException($"The databases in {Folder} are closed, or were just moved aside.", code);
             }
 
-            if (purpose != Purpose.Write && list.Missing.ContainsKey(name))
+            if (purpose is Purpose.Query or Purpose.Snapshot && list.Missing.ContainsKey(name))
             {
                 var code = purpose == Purpose.Snapshot ? SqliteErrors.Interrupt : SqliteErrors.Corrupt;
                 throw new StorageFailedException($"The database \"{name}\" is missing on this node.", code, "it waits for a copy")
@@ -529,7 +566,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
             if (Find(name) is { } open)
             {
-                lease = Lease(open, purpose);
+                lease = Lease(open);
                 return null;
             }
 
@@ -541,7 +578,7 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         try
         {
             database = OpenUnchanged(name, closed);
-            lease = Lease(database, purpose, closes: purpose == Purpose.Snapshot);
+            lease = Lease(database, closes: purpose is Purpose.Snapshot or Purpose.Sync);
             return null;
         }
         finally
@@ -551,10 +588,9 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     }
 
     /// <summary>The caller holds the lock, or has just opened the database.</summary>
-    private DatabaseLease Lease(ReplicaDatabase database, Purpose purpose, bool closes = false)
+    private DatabaseLease Lease(ReplicaDatabase database, bool closes = false)
     {
         database.LeaseCount++;
-        database.IsUsedByWriter |= purpose == Purpose.Write;
         using (_runtime.Enter(_lock))
         {
             if (_open.TryGetValue(database.Name, out var node))
@@ -570,12 +606,13 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
     private ReplicaDatabase OpenUnchanged(string name, ClosedFile? closed)
     {
         var path = PathOf(name);
-        if (!File.Exists(path) || (closed is { Stamp: var stamp } && stamp != FileStamp.Of(path)))
+        var isChanged = closed is { Stamp: var stamp } && stamp != FileStamp.Of(path);
+        if (!File.Exists(path) || (isChanged && !(closed is { HasLog: true } && HasOnlyGainedItsLog(name))))
         {
             throw DatabaseFile.Damaged(path, "it was deleted, replaced or changed by another program while this node was running");
         }
 
-        var database = Open(name, isChecked: closed is { IsChecked: true });
+        var database = Open(name, isChecked: closed is { IsChecked: true } && !isChanged);
         if (database.Writer.AppliedIndex < list.PositionOf(name))
         {
             database.Dispose();
@@ -586,13 +623,22 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         return database;
     }
 
+    /// <summary>
+    /// Whether another program has copied a closed file's write-ahead log into it, as sqlite3 does when it ends, even after a read. Its own
+    /// writes would have wrong checksums. The log must be gone, because it could make an older copy look current.
+    /// </summary>
+    private bool HasOnlyGainedItsLog(string name) =>
+        PathOf(name) is var path
+        && FileStamp.Of(path + "-wal").ByteCount <= 0
+        && FileChecksums.AreValid(path)
+        && DatabaseFile.ReadPosition(path).Index == list.PositionOf(name);
+
     private void EndLease(ReplicaDatabase database, bool closes)
     {
         using (_runtime.Enter(_lock))
         {
             database.LeaseCount--;
-            closes =
-                closes && MayClose(database, mayBeWritten: false) && Find(database.Name) == database && Detach(database.Name) is not null;
+            closes = closes && MayClose(database) && Find(database.Name) == database && Detach(database.Name) is not null;
         }
 
         if (closes)
@@ -601,101 +647,40 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
         }
     }
 
-    /// <summary>Syncs and closes some databases if too many are open. A failure is kept for <see cref="ThrowCloseFailure"/>.</summary>
-    private void SyncAndCloseExcess()
-    {
-        for (var i = 0; i < ClosedAtOnce && HasExcess; i++)
-        {
-            ReplicaDatabase? database;
-            var closed = _runtime.NewCompletion();
-            using (_runtime.Enter(_lock))
-            {
-                if ((_failedSync ?? _foundDamage) is not null || (database = TakeExcess()) is null)
-                {
-                    return;
-                }
-
-                _closings.Add(closed.Task);
-            }
-
-            try
-            {
-                Close(database);
-            }
-            catch (Exception e) when (e is DatabaseTamperedException or StorageFailedException { IsDamage: true })
-            {
-                _foundDamage = ExceptionDispatchInfo.Capture(e);
-            }
-            catch (StorageFailedException e)
-            {
-                _failedSync = ExceptionDispatchInfo.Capture(e);
-            }
-            finally
-            {
-                using (_runtime.Enter(_lock))
-                {
-                    _closings.Remove(closed.Task);
-                }
-
-                closed.SetResult();
-            }
-        }
-    }
-
-    /// <summary>Throws an error of <see cref="SyncAndCloseExcess"/>. Damage is thrown only once, because a repair follows.</summary>
-    private void ThrowCloseFailure()
-    {
-        _failedSync?.Throw();
-        if (_foundDamage is not null)
-        {
-            Interlocked.Exchange(ref _foundDamage, null)?.Throw();
-        }
-    }
-
     /// <summary>
     /// An entry stays open without a lease if its rollback has failed, for example because the node stops while it waits for room. Closing
     /// that database would turn an orderly stop into an internal error. The caller holds the lock.
     /// </summary>
-    private bool MayClose(ReplicaDatabase database, bool mayBeWritten) =>
+    private bool MayClose(ReplicaDatabase database) =>
         _reopened is null
         && IsOpen
-        && database.LeaseCount == 0
-        && (!database.IsUsedByWriter || (mayBeWritten && database.Writer is { HasInteractiveTransaction: false, HasEntry: false }));
+        && database is { LeaseCount: 0, Writer: { HasInteractiveTransaction: false, HasEntry: false, Wal.MayClose: true } };
 
     /// <summary>The next database that the caller must <see cref="Close(ReplicaDatabase)"/>, or null.</summary>
     private ReplicaDatabase? TakeExcess()
     {
         using (_runtime.Enter(_lock))
         {
-            return HasExcess && _byUse.FirstOrDefault(d => MayClose(d, mayBeWritten: true)) is { } oldest ? Detach(oldest.Name) : null;
+            return HasExcess && _byUse.FirstOrDefault(MayClose) is { } oldest ? Detach(oldest.Name) : null;
         }
     }
 
-    /// <summary>Closes a detached database, unless another program prevents its checkpoint.</summary>
+    /// <summary>
+    /// Closes a detached database without a sync. The Raft log keeps its entries until a checkpoint has synced it (ADR 62).
+    /// </summary>
     private void Close(ReplicaDatabase database)
     {
-        var isClosed = false;
+        var hasLog = true;
         try
         {
-            // A database that was only read has nothing to sync.
-            if (!database.IsUsedByWriter || database.Writer.Checkpoint() is not null)
-            {
-                database.Dispose();
-                isClosed = true;
-            }
+            hasLog = database.Writer.Wal.KeepAtClose();
+            database.Dispose();
         }
         finally
         {
-            ClosedFile? closed = isClosed ? new(FileStamp.Of(PathOf(database.Name)), database.Writer.Fault is null) : null;
-            EndChange(database.Name, isClosed ? null : database, closed);
+            EndChange(database.Name, null, new(FileStamp.Of(PathOf(database.Name)), IsChecked: database.Writer.Fault is null, hasLog));
         }
-
-        // glibc has several heaps, and reuses free memory only within one. The next database may be opened by a thread with another heap,
-        // so in time each heap would be large enough for all open databases.
-        if (Interlocked.Increment(ref _closeCount) % ClosedPerTrim == 0)
-        {
-            HostSystem.Current.TrimHeap();
-        }
+        NoteFreed();
     }
 
     /// <summary>Gives the caller a file until <see cref="EndChange"/>. Returns the database if it is open.</summary>
@@ -771,5 +756,6 @@ internal sealed class DatabaseCache(string folder, DatabaseOptions options, Data
 
     /// <param name="Stamp">The stamp that it must have when it is opened again.</param>
     /// <param name="IsChecked">Whether it is known to have no <see cref="DatabaseWriter.Fault"/>.</param>
-    private readonly record struct ClosedFile(FileStamp Stamp, bool IsChecked);
+    /// <param name="HasLog">Whether it has commits that are only in its write-ahead log, and perhaps not on the disk.</param>
+    private readonly record struct ClosedFile(FileStamp Stamp, bool IsChecked, bool HasLog);
 }

@@ -376,7 +376,7 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>Rolls back the effects of a database's interactive transaction, if there is one.</summary>
     public void Suspend(string name)
     {
-        using var lease = _databases.LeaseIfWritten(name);
+        using var lease = _databases.LeaseIfOpen(name);
         lease?.Writer.Suspend();
     }
 
@@ -551,37 +551,47 @@ internal sealed class DatabaseSet : IDisposable
     public void Sync(string name, bool hasLane)
     {
         var position = PositionOf(name);
-        using var lease = hasLane ? _databases.LeaseIfWritten(name) : null;
-        // A checkpoint would undo the statements of an interactive transaction, and long reads prevent it.
-        if (lease is not { Writer.HasInteractiveTransaction: false } || lease.Writer.Checkpoint() is null)
+        try
         {
-            DatabaseFile.FlushLog(_databases.PathOf(name));
-        }
+            using var lease = _databases.LeaseToSync(name);
 
-        if (_list.HasFile(name))
+            // A checkpoint would undo the statements of an interactive transaction, and long reads prevent it.
+            if (!hasLane || lease is not { Writer.HasInteractiveTransaction: false } || lease.Writer.Checkpoint() is null)
+            {
+                DatabaseFile.FlushLog(_databases.PathOf(name));
+            }
+        }
+        finally
         {
-            _list.SetSynced(name, position);
+            // Also for a damaged file, because the checkpoint continues. If the node ends before the repair, it must find the file too old.
+            if (_list.HasFile(name))
+            {
+                _list.SetSynced(name, position);
+            }
         }
     }
 
     /// <summary>Records on disk that all files have an entry there, so that the log up to it is no longer needed.</summary>
     /// <param name="index">The entry. Each file that was changed up to it was synced afterwards.</param>
     /// <exception cref="IOException">The storage failed: the node must stop.</exception>
-    /// <inheritdoc cref="DatabaseCache.ConfirmClosings" path="/exception"/>
-    public void WriteCheckpoint(long index)
-    {
-        var synced = _list.ListSynced();
-        _databases.ConfirmClosings();
-        new CheckpointFile(index, LastTimeMs, synced).Write(Folder);
-    }
+    public void WriteCheckpoint(long index) => new CheckpointFile(index, LastTimeMs, _list.ListSynced()).Write(Folder);
 
     /// <summary>Continues the draft of a staged file, or compacts a database, for a few milliseconds. It has no open entry.</summary>
+    /// <param name="name">The database.</param>
+    /// <param name="isIdle">Whether it also gives up its cache, because it has not been used for a while.</param>
     /// <returns>Whether there was something to do.</returns>
     /// <inheritdoc cref="DatabaseWriter.Compact" path="/exception"/>
-    public bool Compact(string name)
+    public bool Compact(string name, bool isIdle = false)
     {
-        using var lease = _databases.LeaseIfWritten(name);
-        return lease is not null && (_drafts.Advance(name, lease.Writer) || lease.Writer.Compact());
+        using var lease = _databases.LeaseIfOpen(name);
+        var isBusy = lease is not null && (_drafts.Advance(name, lease.Writer) || lease.Writer.Compact());
+        if (isIdle && !isBusy && lease is not null)
+        {
+            lease.Writer.ReleaseCache();
+            _databases.NoteFreed();
+        }
+
+        return isBusy;
     }
 
     /// <inheritdoc cref="DatabaseCache.CloseExcess"/>
@@ -677,7 +687,11 @@ internal sealed class DatabaseSet : IDisposable
     public void RollBackCluster() => _databases.Cluster.Rollback();
 
     /// <summary>Closes the files, and rolls back their open entries.</summary>
-    public void Dispose() => Close();
+    public void Dispose()
+    {
+        _databases.CopyClosedLogs();
+        Close();
+    }
 
     /// <summary>Opens the cluster's file and <c>main</c> with the library that they need. After an error, all files are closed.</summary>
     /// <param name="survey">Fills the list of databases; null if it is still valid.</param>

@@ -32,9 +32,6 @@ internal sealed class ReplicaDatabase : IDisposable
     /// <summary>The number of its <see cref="DatabaseLease"/>s.</summary>
     public int LeaseCount { get; set; }
 
-    /// <summary>Whether its lane has used it since it was opened. Until then, it can be closed without a sync.</summary>
-    public bool IsUsedByWriter { get; set; }
-
     /// <summary>Opens the file, and creates it if necessary.</summary>
     /// <inheritdoc cref="DatabaseWriter.Open" path="/param"/>
     /// <exception cref="StorageFailedException">It cannot be opened.</exception>

@@ -133,13 +133,18 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             );
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
             Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, runtime, logger);
-            Archiver = options.Log.Archive is { } archive ? new(Id, archive, Log, Databases, Position, Timelines, runtime, logger) : null;
+            Archiver = options.Log.Archive is { } archive
+                ? new(Id, archive, Log, Databases, FindArchivable, Timelines, runtime, logger)
+                : null;
+
+            // The archive waits neither for deferred entries, nor for a database that a bug has stopped.
+            LogIndex FindArchivable() => LogIndex.Max(Scheduler!.Reached, Position.AppliedOf(lane: null));
 
             // Lanes
             var queue = new WriteQueue(options.Writes, time, Pending.Dropped);
             var checkpoints = new CheckpointSchedule(
                 options.Log,
-                changedMax: 2 * Databases.Options.OpenDatabasesMax,
+                changedMax: Math.Max(2 * Databases.Options.OpenDatabasesMax, CheckpointSchedule.BusyChangedMin),
                 Databases.HasFile,
                 Log.Disk,
                 time

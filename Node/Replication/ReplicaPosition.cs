@@ -35,8 +35,8 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
     private long _acknowledged;
     private long _order;
 
-    /// <summary>Raised when a request begins to wait.</summary>
-    public event Action? Waiting;
+    /// <summary>Raised when a request begins to wait, with its lane.</summary>
+    public event Action<string?>? Waiting;
 
     /// <summary>The last index up to which all lanes have applied the log. It never decreases.</summary>
     public LogIndex Applied => new(Interlocked.Read(ref _applied));
@@ -134,7 +134,7 @@ internal sealed class ReplicaPosition(NodeRuntime runtime)
 
         try
         {
-            Waiting?.Invoke();
+            Waiting?.Invoke(lane == AllLanes ? null : lane);
             using var registration = cancellationToken.Register(() => waiter.Completion.TrySetCanceled(cancellationToken));
             await waiter.Completion.Task;
         }

@@ -19,6 +19,10 @@ internal sealed class LogSegments
 
     /// <summary>Small enough that adding a slot delays a write by about a millisecond.</summary>
     private const int SlotBytes = 256 << 10;
+
+    /// <summary>Linux caches a large write as one unit, and then spends time on all of it for each small write and sync within it.</summary>
+    private const int PageBytes = 4096;
+
     private const int LabelBytes = 16;
 
     private static readonly byte[] _zeros = new byte[SlotBytes];
@@ -83,7 +87,7 @@ internal sealed class LogSegments
             var (segment, offset, count) = Locate(position, bytes.Length);
             if (!_slotOfSegment.TryGetValue(segment, out var slot))
             {
-                _slotOfSegment[segment] = slot = _freeSlots.TryDequeue(out var free) ? free : AddSlot();
+                _slotOfSegment[segment] = slot = _freeSlots.TryDequeue(out var free) ? free : AddSlot(bytes.Length);
             }
 
             if (offset == 0)
@@ -113,7 +117,7 @@ internal sealed class LogSegments
 
         while (RoomAfter(end) < bytes)
         {
-            _freeSlots.Enqueue(AddSlot());
+            _freeSlots.Enqueue(AddSlot(bytes));
         }
     }
 
@@ -136,10 +140,17 @@ internal sealed class LogSegments
     }
 
     /// <summary>Extends the file. Zeros are written, because syncs of space that is only reserved must also write metadata.</summary>
-    private long AddSlot()
+    /// <param name="neededBytes">The size of the write that needs the slot. Those that follow are probably similar.</param>
+    private long AddSlot(long neededBytes)
     {
-        var slot = _nextSlot;
-        CountedFile.Write(_file.Disk, SlotBytes, () => _file.Write(slot, _zeros));
+        var (slot, pieceBytes) = (_nextSlot, neededBytes < SlotBytes ? PageBytes : SlotBytes);
+        CountedFile.Write(_file.Disk, SlotBytes, () =>
+        {
+            for (var at = 0; at < SlotBytes; at += pieceBytes)
+            {
+                _file.Write(slot + at, _zeros.AsSpan(0, pieceBytes));
+            }
+        });
         _nextSlot += SlotBytes;
         return slot;
     }

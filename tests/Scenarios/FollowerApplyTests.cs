@@ -90,7 +90,7 @@ public sealed class FollowerApplyTests
     {
         await using var cluster = await ScenarioCluster.StartAsync();
 
-        for (var i = 0; i < 20 * ApplyPacer.StreakMin; i++)
+        for (var i = 0; i < Lane.SharedMax + 30; i++)
         {
             await cluster.InsertAsync(0, $"x{i}");
         }
@@ -108,7 +108,7 @@ public sealed class FollowerApplyTests
     public async Task After_a_stop_the_files_contain_all_acknowledged_writes(int node)
     {
         await using var cluster = await ScenarioCluster.StartAsync();
-        const int WriteCount = 20 * ApplyPacer.StreakMin;
+        const int WriteCount = Lane.SharedMax + 30;
         for (var i = 0; i < WriteCount; i++)
         {
             (await cluster.InsertAsync(node, $"x{i}")).Should().BeOfType<WriteResult.Done>();

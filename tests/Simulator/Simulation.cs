@@ -142,6 +142,7 @@ internal sealed class Simulation
         stop.Cancel();
         await _cluster.RushAsync(percent: 100);
         await WithinAsync(clients, "all clients have their answers", _recoveryMax);
+        await (_cluster.Settings.OpenDatabasesMax < TenantsWorkload.TenantCount ? ServeTenantsAsync() : Task.CompletedTask);
         await (_cluster.Voters.Count > 2 ? ResumeAsync() : Task.CompletedTask);
         foreach (var workload in _workloads)
         {
@@ -820,6 +821,24 @@ internal sealed class Simulation
         }
     }
 
+    /// <summary>A quiet and healthy cluster gets writes for more tenants than it may keep open.</summary>
+    private async Task ServeTenantsAsync()
+    {
+        Announce("Several tenants write steadily.");
+        string[] names = [.. Enumerable.Range(0, TenantsWorkload.TenantCount).Select(_ => $"tenant{_cluster.NextNumber()}")];
+        foreach (var name in names)
+        {
+            await CreateAsync(name, TenantsWorkload.Tables);
+        }
+
+        await _cluster.UntilAsync(() => Leader is not null, "there is a leader");
+        var tenants = new TenantsWorkload(_cluster, Leader!, names);
+        await WithinAsync(Task.WhenAll(tenants.Start(default)), "the tenants have written", _recoveryMax);
+        await RecoverAsync();
+        await WithinAsync(tenants.CheckAsync(), "the tenants are checked", _recoveryMax);
+        await Task.WhenAll(names.Select(DropAsync));
+    }
+
     /// <summary>The leader of a quiet and healthy cluster hands over during a transaction, whose client must not notice.</summary>
     private async Task ResumeAsync()
     {
@@ -839,7 +858,7 @@ internal sealed class Simulation
             await InterruptAsync(new TakeOverWorkload(_cluster, name) { IsTrial = true }, name);
         }
 
-        for (var count = 0; count < 2; count++)
+        for (var count = 0; count < 4; count++)
         {
             var interrupted = new InterruptedTransaction(_cluster, () => Leader);
             await InterruptAsync(interrupted, interrupted.Name);

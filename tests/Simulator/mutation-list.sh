@@ -107,6 +107,16 @@ mutate violations-not-reset 1 Database/Writes/StatementExecutor.cs 'connection.R
 mutate offline-ignores-schema 21 Database/Statements/UsedSchema.cs 'current.Hash != table.Hash' '@ && !BUG'
 mutate offline-ignores-results 4 Commands/GeneratedKeys.cs 'FindDifference(results[i]) is { } difference' '@ && !BUG'
 
+# Broken rules for deferred entries and closed databases.
+scheduler=Replication/Writes/WriteScheduler.cs
+mutate read-misses-deferred - $scheduler 'return deferral is { CatchUp' 'return !BUG && deferral is { CatchUp'
+mutate subscriber-is-deferred - $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
+mutate own-write-is-deferred - $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
+mutate deferral-outlasts-pause - Replication/Writes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
+mutate deferred-entries-lag - Replication/Writes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
+mutate closed-database-not-synced - Database/DatabaseSet.cs 'using var lease = _databases.LeaseToSync(name);' \
+  'if (BUG && !HasOpen(name)) return; @'
+
 # Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.
 loop=Replication/Consensus/RaftLoop.cs
 mutate messages-before-write 1 $loop 'in ready.MessagesBeforeSync)' 'in ready.MessagesBeforeSync.Concat(BUG ? ready.Messages : []))'

@@ -35,6 +35,9 @@ internal sealed record NodeStatus
 
     public required long AppliedIndex { get; init; }
 
+    /// <summary>The last entry that is applied, or deferred on purpose (ADR 62). Lag is measured from it. Null before version 0.7.</summary>
+    public long? ReachedIndex { get; init; }
+
     /// <summary>The oldest entry in the log, or the next index if the log is empty.</summary>
     public required long FirstLogIndex { get; init; }
 
@@ -241,7 +244,8 @@ internal sealed record ClusterStatus(int Node, int Master, int? Leader, IReadOnl
     public IReadOnlyList<Diagnosis> Checks => ClusterDiagnosis.Of(this);
 
     /// <summary>The number of committed entries that a node has yet to apply.</summary>
-    internal long LagOf(NodeStatus node) => Math.Max(0, Nodes.Max(n => n.Status?.CommitIndex ?? 0) - node.AppliedIndex);
+    internal long LagOf(NodeStatus node) =>
+        Math.Max(0, Nodes.Max(n => n.Status?.CommitIndex ?? 0) - (node.ReachedIndex ?? node.AppliedIndex));
 
     /// <inheritdoc cref="NodeStatus.For"/>
     internal ClusterStatus For(ClientAccess access) =>

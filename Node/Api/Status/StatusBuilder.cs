@@ -52,6 +52,7 @@ internal sealed class StatusBuilder(
             Term = view.Term.Value,
             CommitIndex = view.CommitIndex.Value,
             AppliedIndex = view.AppliedIndex.Value,
+            ReachedIndex = view.ReachedIndex.Value,
             FirstLogIndex = view.FirstLogIndex.Value,
             LastLogIndex = view.LastLogIndex.Value,
             StalenessMs = (long?)view.Staleness?.TotalMilliseconds,
@@ -142,14 +143,14 @@ internal sealed class StatusBuilder(
         peer.Report is { } report ? JsonSerializer.Deserialize(report.Span, ApiJsonContext.Default.NodeStatus) : null;
 
     /// <summary>Reads only this value from a peer's last report, because it is needed several times a second.</summary>
-    private static long? AppliedIndexOf(PeerView peer)
+    private static long? ReachedIndexOf(PeerView peer)
     {
         if (peer.Report is { } report)
         {
             var reader = new Utf8JsonReader(report.Span);
             while (reader.Read())
             {
-                if (reader is { TokenType: JsonTokenType.PropertyName, CurrentDepth: 1 } && reader.ValueTextEquals("applied_index"u8))
+                if (reader is { TokenType: JsonTokenType.PropertyName, CurrentDepth: 1 } && reader.ValueTextEquals("reached_index"u8))
                 {
                     reader.Read();
                     return reader.GetInt64();
@@ -174,7 +175,7 @@ internal sealed class StatusBuilder(
     private PeerStatus Peer(NodeId id, LogIndex committed)
     {
         var peer = topology.ViewOf(id);
-        var applied = AppliedIndexOf(peer);
+        var applied = ReachedIndexOf(peer);
         return new(
             id.Value,
             topology.AddressOf(id),

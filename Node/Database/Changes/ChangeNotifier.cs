@@ -11,6 +11,9 @@ internal sealed class ChangeNotifier(NodeRuntime runtime)
     /// <summary>Completes when a database may have new changes. Call it before reading the changes, so that none are missed.</summary>
     public Task Next(string database) => _waiting.GetOrAdd(database, static (_, runtime) => runtime.NewCompletion(), runtime).Task;
 
+    /// <summary>Whether a client has asked for the <see cref="Next"/> changes of a database.</summary>
+    public bool IsAwaited(string database) => _waiting.ContainsKey(database);
+
     public void Notify(string database)
     {
         if (_waiting.TryRemove(database, out var waiting))

@@ -11,6 +11,25 @@ internal static class FileChecksums
     /// <summary>1 MiB.</summary>
     private const int PagesAtOnce = 256;
 
+    /// <summary>Whether every page has the right checksum.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    public static bool AreValid(string path)
+    {
+        // SQLite never writes the page at this offset, because it has the bytes that are locked.
+        const long LockPageOffset = 1 << 30;
+        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite, PagesAtOnce * PageChecksum.PageBytes);
+        var page = new byte[PageChecksum.PageBytes];
+        for (var offset = 0L; file.ReadAtLeast(page, page.Length, throwOnEndOfStream: false) is > 0 and var count; offset += count)
+        {
+            if (offset != LockPageOffset && !PageChecksum.IsValid(page.AsSpan(0, count), PageChecksum.NumberAt(offset)))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     /// <summary>Stores the checksum of every page, and so accepts the content as it is. The file is not synced.</summary>
     /// <param name="path">A file that <see cref="FileHeader.HasChecksums"/>, without a write-ahead log.</param>
     /// <returns>The number of pages that had a checksum which was wrong.</returns>

@@ -241,6 +241,9 @@ internal sealed class ImportedFile
             // trusted_schema stays on, as in Connection: this connection has only the functions that clients can call too.
             PlainSqlite.Run(connection, "PRAGMA locking_mode = EXCLUSIVE");
             PlainSqlite.Run(connection, "PRAGMA ignore_check_constraints = ON");
+
+            // No crash leaves this file in use. The check of an index looks up each row, which is slow with the default cache of 2 MiB.
+            PlainSqlite.Run(connection, "PRAGMA synchronous = OFF; PRAGMA cache_size = -32768");
             return connection;
         }
         catch

@@ -75,6 +75,9 @@ internal static unsafe class CountedVfs
     /// <summary>The meter of a file from <see cref="FileOf"/>.</summary>
     public static WalMeter MeterOf(nint file) => (*(FileState**)file)->Meter ?? new(DiskAccount.None);
 
+    /// <summary>Whether a file from <see cref="FileOf"/> has checksums.</summary>
+    public static bool HasChecksums(nint file) => (*(FileState**)file)->HasChecksums;
+
     /// <summary>
     /// Whether a page of a file from <see cref="FileOf"/> has had a wrong checksum since the last call. The result code of a statement does
     /// not always tell: SQLite ignores errors while it loads statistics, and virtual tables can return other codes.

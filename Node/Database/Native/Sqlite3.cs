@@ -51,6 +51,7 @@ internal sealed unsafe class Sqlite3(nint library)
     public readonly delegate* unmanaged<byte*, nint*, int, byte*, int> sqlite3_open_v2 =
         (delegate* unmanaged<byte*, nint*, int, byte*, int>)Export(library);
     public readonly delegate* unmanaged<byte*, nint> sqlite3_database_file_object = (delegate* unmanaged<byte*, nint>)Export(library);
+    public readonly delegate* unmanaged<nint, int> sqlite3_db_release_memory = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_db_cacheflush = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, int> sqlite3_close_v2 = (delegate* unmanaged<nint, int>)Export(library);
     public readonly delegate* unmanaged<nint, void> sqlite3_interrupt = (delegate* unmanaged<nint, void>)Export(library);
@@ -279,6 +280,10 @@ internal sealed unsafe class Sqlite3(nint library)
     /// <summary>sqlite3_db_config, for an option that takes an int and a pointer for its new value.</summary>
     public int ConfigureConnection(nint database, int option, int value, int* now) =>
         _dbConfig.CallWithTwoFixed(database, option, value, (nint)now);
+
+    /// <summary>Sets the memory that a new connection reserves for small allocations, in slots of SQLite's default size.</summary>
+    public int SetLookaside(nint database, int slotCount) =>
+        _dbConfig.CallWithTwoFixed(database, SqliteConfig.Lookaside, a: 0, b: 1200, c: slotCount);
 
     /// <summary>Executes a statement up to its next row; see <c>sqlite3_step</c>.</summary>
     public int Step(nint statement)

@@ -3,6 +3,7 @@ namespace DistDb.Node.Database.Native;
 /// <summary>The options of sqlite3_db_config: SQLITE_DBCONFIG_*.</summary>
 internal static class SqliteConfig
 {
+    public const int Lookaside = 1001;
     public const int ForeignKeys = 1002;
     public const int Triggers = 1003;
     public const int Fts3Tokenizer = 1004;

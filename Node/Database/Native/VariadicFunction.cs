@@ -14,5 +14,5 @@ internal readonly unsafe struct VariadicFunction(void* address)
     public int Call(nint first, nint a, nint b, nint c) => _function(first, a, b, c, 0, 0, 0, 0, a, b, c);
 
     /// <summary>Calls a function that has two fixed arguments.</summary>
-    public int CallWithTwoFixed(nint first, nint second, nint a, nint b) => _function(first, second, a, b, 0, 0, 0, 0, a, b, 0);
+    public int CallWithTwoFixed(nint first, nint second, nint a, nint b, nint c = 0) => _function(first, second, a, b, c, 0, 0, 0, a, b, c);
 }

@@ -24,7 +24,6 @@ internal sealed unsafe class StatementCache(Connection connection, int capacity)
     private const int AverageBytesMax = 16 * 1024;
 
     private readonly Dictionary<string, LinkedListNode<(string Sql, PreparedStatement Statement, long Bytes)>> _bySql = new(
-        capacity,
         StringComparer.Ordinal
     );
     private readonly LinkedList<(string Sql, PreparedStatement Statement, long Bytes)> _recent = new();

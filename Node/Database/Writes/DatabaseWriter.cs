@@ -528,6 +528,9 @@ internal sealed class DatabaseWriter : IDisposable
         return isBusy;
     }
 
+    /// <inheritdoc cref="Connection.ReleaseCache"/>
+    public void ReleaseCache() => _connection.ReleaseCache();
+
     /// <summary>
     /// Executes a statement of an interactive transaction, so that its client sees the result. No other client sees it. No entry
     /// may be open.
@@ -620,7 +623,7 @@ internal sealed class DatabaseWriter : IDisposable
         if (!isChecked)
         {
             _schema.Check();
-            foreach (var sql in _connection.OwnSchema)
+            foreach (var sql in _connection.OwnSchema.Prepend("BEGIN IMMEDIATE").Append("COMMIT"))
             {
                 _connection.RunInternal(sql);
             }

@@ -12,10 +12,10 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
 {
     private const string Sequences = "sqlite_sequence";
 
-    private const string FindSequences = $"""
-        SELECT 'main' FROM main.sqlite_master WHERE name = '{Sequences}'
-        UNION ALL SELECT 'temp' FROM sqlite_temp_master WHERE name = '{Sequences}'
-        """;
+    private const string FindSequences = $"SELECT 'main' FROM main.sqlite_master WHERE name = '{Sequences}'";
+
+    // This opens the temporary database, which most connections never need.
+    private const string FindAllSequences = $"{FindSequences} UNION ALL SELECT 'temp' FROM sqlite_temp_master WHERE name = '{Sequences}'";
 
     private readonly InnerQueries _innerQueries = new(connection);
 
@@ -117,7 +117,7 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
 
     private bool HasSequenceFrom(long rowid) =>
         connection
-            .ReadTexts(FindSequences)
+            .ReadTexts(connection.HasUsedTemporaryTables ? FindAllSequences : FindSequences)
             .Exists(name =>
                 connection.ReadTexts(FormattableString.Invariant($"SELECT 1 FROM {name}.{Sequences} WHERE rowid >= {rowid} LIMIT 1")).Count
                 > 0

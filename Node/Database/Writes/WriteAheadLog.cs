@@ -11,6 +11,9 @@ internal sealed class WriteAheadLog(Connection connection)
 {
     private const int PageBytes = 4096;
 
+    /// <summary>A database that is closed between its writes reads its log at each opening, so that is copied at this many pages.</summary>
+    private const int ReopenedPagesMax = 100;
+
     /// <summary>How long writes wait for reads to end, in each of the <see cref="RestartRounds"/>. Most take a millisecond.</summary>
     private const int RoundMs = 50;
 
@@ -30,6 +33,10 @@ internal sealed class WriteAheadLog(Connection connection)
     private (long RestartCount, long Bytes)? _due;
     private long _triedAtBytes;
 
+    // Whether the log has pages from before the connection was opened, and whether the file has all its pages.
+    private bool _isInherited = connection.Meter.WalBytes > 0;
+    private bool _isCopied;
+
     /// <summary>The size of its file. Thread safe.</summary>
     public long ByteCount => connection.Meter.WalBytes;
 
@@ -46,6 +53,14 @@ internal sealed class WriteAheadLog(Connection connection)
     public bool HasUnusedSpace =>
         connection.Meter.WalBytes > (connection.Disk.Room.BytesFor(DiskUse.Temporary) > 0 ? connection.WalBytesKept : 0);
 
+    /// <summary>
+    /// Whether the database may be closed now. Without checksums, it stays open until its next checkpoint: in a closed file with a log,
+    /// only they tell another program's write from its copy of that log.
+    /// </summary>
+    public bool MayClose => !HasUncopiedPages || connection.HasChecksums;
+
+    private bool HasUncopiedPages => !_isCopied && ByteCount > 0;
+
     private long UsedBytes => (long)connection.WalPageCount * PageBytes;
 
     /// <summary>The bytes that were added since the log should have restarted. A single large write is no excess.</summary>
@@ -55,6 +70,7 @@ internal sealed class WriteAheadLog(Connection connection)
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public void Committed()
     {
+        _isCopied = false;
         if (_due?.RestartCount != connection.Meter.RestartCount)
         {
             (_due, _triedAtBytes) = (null, 0);
@@ -65,12 +81,32 @@ internal sealed class WriteAheadLog(Connection connection)
             _due ??= (connection.Meter.RestartCount, UsedBytes);
             _ = Checkpoint();
         }
+        else if (_isInherited && connection.WalPageCount >= ReopenedPagesMax)
+        {
+            _ = Checkpoint();
+        }
     }
 
     /// <summary>Copies the committed pages into the database, and truncates the log's file if it <see cref="HasUnusedSpace"/>.</summary>
     /// <inheritdoc cref="Connection.Checkpoint" path="/returns"/>
     /// <exception cref="StorageFailedException">The storage failed.</exception>
-    public bool Checkpoint() => connection.Checkpoint(truncateWithinMs: HasUnusedSpace ? 0 : null);
+    public bool Checkpoint()
+    {
+        _isInherited = false;
+        return _isCopied = connection.Checkpoint(truncateWithinMs: HasUnusedSpace ? 0 : null);
+    }
+
+    /// <summary>Lets the connection be closed without a sync. Returns whether the log stays, because the file lacks some of it.</summary>
+    public bool KeepAtClose()
+    {
+        var stays = HasUncopiedPages;
+        if (stays)
+        {
+            connection.KeepWalAtClose();
+        }
+
+        return stays;
+    }
 
     /// <summary>Empties the log, which delays the lane by at most 150 ms plus the time of the checkpoint.</summary>
     /// <param name="markReads">Returns an action that ends the reads which are running now; null if no read may be ended.</param>

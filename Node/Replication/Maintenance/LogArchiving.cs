@@ -35,7 +35,7 @@ internal sealed partial class LogArchiving : IDisposable
         LogArchiveOptions options,
         RaftStorage storage,
         DatabaseSet databases,
-        ReplicaPosition position,
+        Func<LogIndex> findLast,
         TimelineGuard guard,
         NodeRuntime runtime,
         ILogger logger
@@ -47,15 +47,7 @@ internal sealed partial class LogArchiving : IDisposable
 
         // The archive may be on the node's disk.
         _disk = DiskAccount.Open(options.Folder, "the archive", runtime);
-        _archiver = new(
-            options,
-            self,
-            storage,
-            () => position.AppliedOf(lane: null),
-            () => _check.Timeline,
-            index => databases.FingerprintAt(index.Value),
-            time
-        )
+        _archiver = new(options, self, storage, findLast, () => _check.Timeline, index => databases.FingerprintAt(index.Value), time)
         {
             Began = first => LogArchiveBegan(options.Target, first),
             GapFound = (first, last) => LogArchiveGap(options.Target, first, last),

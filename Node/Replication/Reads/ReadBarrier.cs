@@ -10,14 +10,14 @@ namespace DistDb.Node.Replication.Reads;
 /// Makes a read wait until this node's files contain all writes that its consistency level requires. Every read for a client must pass the
 /// barrier first, including queries, transactions, backups and the change feed. Thread safe.
 /// </summary>
-/// <param name="scheduler">May delay entries on a follower.</param>
+/// <param name="scheduler">May defer entries on a follower.</param>
 /// <param name="position">What the files have, and what clients may know.</param>
 /// <param name="health">Strong reads need content that is not suspect.</param>
 /// <param name="availability">Whether this node serves clients.</param>
 /// <param name="readIndex">Returns an index that a majority has confirmed, as <see cref="Consensus.RaftLoop.ReadIndexAsync"/>.</param>
 /// <param name="findLeasedIndex">Returns such an index if this node's lease gives one at once; otherwise null.</param>
 /// <param name="leasedIndex">Waits for such an index, for a read that may use a lease.</param>
-/// <param name="staleness">Returns how old this node's data can be; null if that is unknown.</param>
+/// <param name="staleness">Returns how old data can be that includes an entry; null if that is unknown.</param>
 /// <param name="flushGroup">Makes a database's commit group send its commits, and waits for their result; null without a group.</param>
 /// <param name="waitMax">How long a read waits for other nodes, however late its deadline is, so that its client can try another
 /// one.</param>
@@ -30,7 +30,7 @@ internal sealed class ReadBarrier(
     Func<CancellationToken, Task<LogIndex>> readIndex,
     Func<LogIndex?> findLeasedIndex,
     Func<CancellationToken, Task<LogIndex>> leasedIndex,
-    Func<TimeSpan?> staleness,
+    Func<LogIndex, TimeSpan?> staleness,
     Func<string, Task?> flushGroup,
     TimeSpan waitMax,
     TimeProvider time
@@ -69,15 +69,15 @@ internal sealed class ReadBarrier(
             return unsettled;
         }
 
-        if (scheduler.EndDelay(database) is var (delayed, until))
+        if (scheduler.FindDeferred(database) is var (deferred, until))
         {
             using var timeout = deadline.Earlier(until).CancelAfter(cancellationToken);
-            await position.WaitForAsync(database, delayed, timeout.Token).SuppressThrowing();
+            await position.WaitForAsync(database, deferred, timeout.Token).SuppressThrowing();
         }
 
         // A node may answer a write before SQLite has committed it. So every read waits for the entries that this node has acknowledged;
         // otherwise a client could insert a row, and not find it with its next query.
-        var isTooOld = !consistency.IsStrong && consistency.StalenessMax is { } max && !(staleness() <= max);
+        var isTooOld = !consistency.IsStrong && consistency.StalenessMax is { } max && !(staleness(position.AppliedOf(database)) <= max);
         var (isStrong, acknowledged) = (consistency.IsStrong || isTooOld, position.AcknowledgedOf(database));
         var minIndex = LogIndex.Max(consistency.MinIndex, acknowledged);
         deadline = isStrong || minIndex > acknowledged ? deadline.Earlier(time.DeadlineAfter(waitMax)) : deadline;

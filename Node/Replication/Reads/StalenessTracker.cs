@@ -44,12 +44,14 @@ internal sealed class StalenessTracker(ReplicaPosition position, Func<Cancellati
     }
 
     /// <summary>How old this node's data can be; null if it has never been up to date since its start.</summary>
-    public TimeSpan? Measure()
+    /// <param name="applied">The last entry that the data in question includes. Other databases may be further behind.</param>
+    public TimeSpan? Measure(LogIndex applied)
     {
         lock (_lock)
         {
             RemoveApplied();
-            return uptime() - _currentAt;
+            var reached = _confirmations.Where(confirmed => confirmed.Index <= applied);
+            return uptime() - reached.Select(confirmed => (TimeSpan?)confirmed.AskedAt).Append(_currentAt).Max();
         }
     }
 

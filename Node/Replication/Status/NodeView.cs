@@ -25,6 +25,9 @@ internal sealed record NodeView
     /// <inheritdoc cref="ReplicaPosition.Applied"/>
     public required LogIndex AppliedIndex { get; init; }
 
+    /// <inheritdoc cref="Writes.LaneSet.Reached"/>
+    public required LogIndex ReachedIndex { get; init; }
+
     /// <summary>The oldest entry in the log, or the next index if the log is empty.</summary>
     public required LogIndex FirstLogIndex { get; init; }
 

@@ -18,6 +18,11 @@ internal sealed class CheckpointSchedule(LogOptions log, int changedMax, Func<st
     /// <summary>An idle node syncs its files if more than this many have changed.</summary>
     public const int IdleChangedMax = 16;
 
+    /// <summary>
+    /// A busy node lets at least this many change. A closed file must be opened for its sync, which would otherwise double its cost.
+    /// </summary>
+    public const int BusyChangedMin = 2000;
+
     /// <summary>A node is idle after this time without a change.</summary>
     public static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(2);
 

@@ -72,7 +72,7 @@ internal sealed partial class EntryApplier(
     public void Replay(Worker worker, IReadOnlyList<LaneEntry> entries)
     {
         var run = new Run(entries[0].Scope, worker.Interruption);
-        var started = runtime.Time.GetTimestamp();
+        long? started = null;
 
         // The entry that begins the last series of consecutive ones. If it overtakes those of other lanes, the whole commit does.
         var (count, lastSeries) = (0, entries[0].Index);
@@ -89,12 +89,15 @@ internal sealed partial class EntryApplier(
                 lastSeries = count > 0 && entries[count - 1].Index.Next != entry.Index ? entry.Index : lastSeries;
                 count++;
                 Execute(run, entry, entry.ReadCommand());
+
+                // The first entry may have opened the file. If that counted, a busy machine would open it again for each entry.
+                started ??= runtime.Time.GetTimestamp();
             } while (
                 count < entries.Count
                 && run.Own.Count == 0
                 && (run.Transaction is null || databases.MayShareCommit(run.Transaction, entries[count].Index.Value))
                 && !position.IsAwaited(entry.Index, run.Scope.Lane)
-                && runtime.Time.GetElapsedTime(started) <= _sharedTimeMax
+                && runtime.Time.GetElapsedTime(started.Value) <= _sharedTimeMax
             );
 
             Open(worker, run, entry, isFromLog: true);

@@ -21,6 +21,9 @@ internal interface ILaneHost
     /// <summary>Whether a database's writes must wait for a comparison.</summary>
     bool IsDoubted(string database);
 
+    /// <summary>Whether a client of this node waits for the next changes of a database.</summary>
+    bool HasSubscribers(string database);
+
     /// <summary>The lanes that an entry needs; null if it changes no file.</summary>
     EntryScope? ScopeOf(Entry entry);
 

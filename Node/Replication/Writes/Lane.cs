@@ -17,7 +17,7 @@ internal readonly record struct LaneBacklog(LogIndex First, LogIndex Last, bool 
 internal sealed class Lane(string name, TimeProvider time)
 {
     /// <summary>More entries than these rarely fit into one commit.</summary>
-    private const int SharedMax = 128;
+    public const int SharedMax = 128;
 
     public string Name { get; } = name;
 
@@ -29,6 +29,12 @@ internal sealed class Lane(string name, TimeProvider time)
 
     /// <summary>The last entry that was added to the backlog.</summary>
     public LogIndex Last { get; set; }
+
+    /// <summary>On a follower, the first entries of the backlog if they wait or have waited for more; otherwise null.</summary>
+    public Deferral? Deferral { get; set; }
+
+    /// <summary>When a client has last needed its entries, as a timestamp; or null. Another one is likely to follow.</summary>
+    public long? NeededAt { get; set; }
 
     /// <summary>The worker that has it for a step, or null.</summary>
     public Worker? Worker { get; set; }
@@ -59,6 +65,9 @@ internal sealed class Lane(string name, TimeProvider time)
 
     /// <summary>When to look for free pages; null if it was not changed since the last look.</summary>
     public Deadline? CompactAt { get; set; }
+
+    /// <summary>Whether it has been used since <see cref="CompactAt"/> was set. If not, its database then gives up its cache.</summary>
+    public bool IsBusy { get; set; }
 
     public BatchPacer Pacer { get; } = new(time);
 

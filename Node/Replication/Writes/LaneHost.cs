@@ -24,6 +24,8 @@ internal sealed class LaneHost(
 
     public bool IsDoubted(string database) => isDoubted(database);
 
+    public bool HasSubscribers(string database) => databases.ChangeNotifier.IsAwaited(database);
+
     public EntryScope? ScopeOf(Entry entry) => entry.ReadScope();
 
     public WriteId? Dispatching(Entry entry)

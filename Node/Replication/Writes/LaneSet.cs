@@ -12,11 +12,12 @@ internal sealed class LaneSet
     private readonly ReplicaPosition _position;
     private readonly TimeProvider _time;
     private readonly Dictionary<string, Lane> _lanes = [];
+    private readonly LogTraffic _traffic;
     private bool _hasTermChanged;
 
     public LaneSet(ReplicaPosition position, TimeProvider time)
     {
-        (_position, _time) = (position, time);
+        (_position, _time, _traffic) = (position, time, new(time));
         (Cluster, History) = (this[DatabaseName.Cluster], this[DatabaseName.HistoryQuery.Value]);
     }
 
@@ -48,8 +49,13 @@ internal sealed class LaneSet
     }
 
     /// <summary>The last entry that all files have, including the query history.</summary>
-    public LogIndex Applied =>
-        _lanes.Values.Aggregate(Recorded, (min, lane) => lane.Backlog.TryPeek(out var next) ? LogIndex.Min(min, next.Index.Previous) : min);
+    public LogIndex Applied => FindApplied(Recorded, _lanes.Values);
+
+    /// <summary>The lanes with entries that should be applied by now.</summary>
+    public IEnumerable<Lane> Lagging => _lanes.Values.Where(lane => lane is { Backlog.Count: > 0, Deferral: not { IsLate: false } });
+
+    /// <summary>The last entry that all lanes have applied, or have deferred on purpose.</summary>
+    public LogIndex Reached => FindApplied(Dispatched, Lagging);
 
     /// <summary>A lane, which is created if necessary.</summary>
     public Lane this[string name] => Find(name) ?? (_lanes[name] = new(name, _time));
@@ -61,7 +67,11 @@ internal sealed class LaneSet
         scope.Others.Count == 0 ? [this[scope.Lane]] : [this[scope.Lane], .. scope.Others.Select(n => this[n])];
 
     /// <summary>Makes a lane a candidate, because something has changed for it.</summary>
-    public void Touch(Lane lane) => lane.CandidateNode ??= lane == Cluster ? null : Candidates.AddLast(lane);
+    public void Touch(Lane lane)
+    {
+        lane.Deferral?.End();
+        lane.CandidateNode ??= lane == Cluster ? null : Candidates.AddLast(lane);
+    }
 
     /// <summary>Ends a lane's candidacy until the next <see cref="Touch"/>.</summary>
     public void Skip(Lane lane)
@@ -71,6 +81,22 @@ internal sealed class LaneSet
             Candidates.Remove(node);
             lane.CandidateNode = null;
         }
+    }
+
+    /// <summary>
+    /// Like <see cref="Touch"/>, because a client needs the lane. Deferred entries then come first, because hundreds of other lanes may
+    /// have become due together, for example on a new leader.
+    /// </summary>
+    public void Hurry(Lane lane)
+    {
+        lane.NeededAt = _time.GetTimestamp();
+        if (lane.Deferral is not null)
+        {
+            Skip(lane);
+            lane.CandidateNode = Candidates.AddFirst(lane);
+        }
+
+        Touch(lane);
     }
 
     public void TouchAll()
@@ -84,16 +110,22 @@ internal sealed class LaneSet
     /// <summary>Hands the next committed entry to its lanes.</summary>
     /// <param name="entry">The entry after <see cref="Dispatched"/>.</param>
     /// <param name="scope">Its lanes; null for none.</param>
-    public void Dispatch(Entry entry, EntryScope? scope)
+    /// <param name="mayDefer">Returns whether nothing on this node waits for a lane's entries.</param>
+    public void Dispatch(Entry entry, EntryScope? scope, Func<string, bool> mayDefer)
     {
         Invariant.Check(entry.Index == Dispatched.Next && !HasBarrier, "entries are dispatched in order");
         BeginTerm(entry.Term);
+        _traffic.Add(entry);
         foreach (var lane in scope is null ? [] : Of(scope))
         {
             // Its own scope is shared by all its entries, of which there may be millions.
             lane.Backlog.Enqueue(new(entry.Index, entry.Term, lane.Scope == scope ? lane.Scope : scope!));
             lane.Last = entry.Index;
-            Touch(lane);
+            if (!(_traffic.IsBusy && mayDefer(scope!.Lane) && TryDefer(lane, entry)))
+            {
+                Touch(lane);
+            }
+
             if (lane.Backlog.Count == 1)
             {
                 _position.SetBacklog(lane.Name, entry.Index);
@@ -121,6 +153,7 @@ internal sealed class LaneSet
                 lane.Backlog.Dequeue();
             }
 
+            lane.Deferral = lane.Deferral?.Last > index ? lane.Deferral : null;
             _position.SetBacklog(lane.Name, lane.Backlog.TryPeek(out var next) ? next.Index : null);
         }
 
@@ -173,13 +206,24 @@ internal sealed class LaneSet
         {
             Invariant.Check(lane.Open is null, "files are not replaced while an entry is open");
             lane.Backlog.Clear();
-            lane.PostponedAt = null;
+            (lane.PostponedAt, lane.Deferral) = (null, null);
             (lane.OwesTerm, lane.AloneUpTo) = (false, LogIndex.Zero);
             Touch(lane);
         }
 
         _position.Restart(index);
         (Dispatched, Recorded, Term, HasBarrier, _hasTermChanged) = (index, index, term, false, true);
+    }
+
+    private static LogIndex FindApplied(LogIndex last, IEnumerable<Lane> lanes) =>
+        lanes.Aggregate(last, (min, lane) => lane.Backlog.TryPeek(out var next) ? LogIndex.Min(min, next.Index.Previous) : min);
+
+    /// <summary>Returns whether a lane's newest entry waits for more.</summary>
+    private bool TryDefer(Lane lane, Entry entry)
+    {
+        var isInDemand = lane.NeededAt is { } neededAt && _time.GetElapsedTime(neededAt) < Deferral.DemandTime;
+        var isResting = lane is { IsFree: true, CandidateNode: null } && (lane.Backlog.Count == 1 || lane.Deferral is not null);
+        return isResting && !isInDemand && (lane.Deferral ??= new(_traffic, _time)).TryAdd(entry) && lane.Backlog.Count < Lane.SharedMax;
     }
 
     private void BeginTerm(Term term)

@@ -51,7 +51,6 @@ internal sealed class WriteScheduler
     private readonly Lock _lock = new();
     private readonly LaneSet _lanes;
     private readonly WorkerPool _workers;
-    private readonly ApplyPacer _applyPacer;
     private readonly CheckpointSchedule _checkpoints;
     private Leadership _leadership = new(Term.Zero, null, Role.Follower, LogIndex.Zero, IsTransferring: false);
     private LogIndex _committed;
@@ -107,9 +106,8 @@ internal sealed class WriteScheduler
         (_resumptions, _checkpoints, _host, _time) = (resumptions, checkpoints, host, time);
         _lanes = new(position, time);
         _workers = new(parallelMax, host.StartWorker, time);
-        _applyPacer = new(position, () => pending.Count > 0, time);
         _historyAt = time.DeadlineAfter(TimeSpan.Zero);
-        position.Waiting += Reconsider;
+        position.Waiting += OnWaiting;
         health.Changed += OnHealthChanged;
         resumptions.Ended += () =>
         {
@@ -118,15 +116,27 @@ internal sealed class WriteScheduler
         };
     }
 
-    /// <summary>The number of committed entries that are not applied, without those that wait for a long write or for a copy.</summary>
+    /// <summary>The number of committed entries that are not applied, without those that are deferred, or wait for a long write or for a copy.</summary>
     public long Lag
     {
         get
         {
             lock (_lock)
             {
-                var active = _lanes.All.Where(lane => !IsSlow(lane) && !IsStopped(lane));
+                var active = _lanes.Lagging.Where(lane => !IsSlow(lane) && !IsStopped(lane));
                 return _committed - _lanes.Dispatched + active.Sum(lane => lane.Backlog.Count);
+            }
+        }
+    }
+
+    /// <inheritdoc cref="LaneSet.Reached"/>
+    public LogIndex Reached
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return LogIndex.Max(_lanes.Reached, _position.Applied);
             }
         }
     }
@@ -177,7 +187,7 @@ internal sealed class WriteScheduler
         // Even a rejected write may have released others that waited for it.
         var refusal = _queue.Enqueue(write);
         using var held = Enter();
-        _lanes.Touch(_lanes[write.Command.Lane]);
+        _lanes.Hurry(_lanes[write.Command.Lane]);
         return refusal;
     }
 
@@ -189,7 +199,7 @@ internal sealed class WriteScheduler
         using var held = Enter();
         var lane = _lanes[database];
         lane.HasTransactionWork |= hasWork;
-        _lanes.Touch(lane);
+        _lanes.Hurry(lane);
     }
 
     /// <summary>The trial of an operation has succeeded, so the long write that it waits for is aborted.</summary>
@@ -220,7 +230,7 @@ internal sealed class WriteScheduler
             if (_host.ScopeOf(entry) is { Lane: var name and not DatabaseName.Cluster } && _pending.HasWritesTo(name))
             {
                 _lanes[name].Received = entry;
-                _lanes.Touch(_lanes[name]);
+                _lanes.Hurry(_lanes[name]);
             }
         }
     }
@@ -312,12 +322,17 @@ internal sealed class WriteScheduler
         _workers.WakeAll();
     }
 
-    /// <inheritdoc cref="ApplyPacer.EndDelay"/>
-    public (LogIndex Index, Deadline Deadline)? EndDelay(string? lane)
+    /// <summary>Notes a read, and returns what it must wait for in order to see what it would without a <see cref="Deferral"/>.</summary>
+    /// <param name="name">The database that is read; null for all.</param>
+    /// <returns>The entry, and until when to wait for it; null if there is none.</returns>
+    public (LogIndex Index, Deadline Deadline)? FindDeferred(string? name)
     {
         lock (_lock)
         {
-            return _applyPacer.EndDelay(lane);
+            var lane = name is null ? null : _lanes.Find(name);
+            lane?.NeededAt = _time.GetTimestamp();
+            var deferral = name is null ? _lanes.All.Select(one => one.Deferral).MaxBy(one => one?.Last) : lane?.Deferral;
+            return deferral is { CatchUp.HasPassed: false } ? (deferral.Last, deferral.CatchUp) : null;
         }
     }
 
@@ -358,7 +373,8 @@ internal sealed class WriteScheduler
             _lanes.Retire();
             foreach (var lane in _lanes.All)
             {
-                if (lane.CompactAt is { HasPassed: true })
+                // A compaction waits for deferred entries, or none would wait longer than its delay.
+                if (lane.Deferral?.IsDue ?? lane.CompactAt is { HasPassed: true })
                 {
                     _lanes.Touch(lane);
                 }
@@ -569,6 +585,9 @@ internal sealed class WriteScheduler
     {
         using var held = Enter();
         Held(worker, worker.Step!.Scope!.Lane).PostponedAt = _time.GetTimestamp();
+
+        // The earlier entries may be deferred.
+        _lanes.TouchAll();
     }
 
     /// <summary>A step of a compaction has ended.</summary>
@@ -577,7 +596,12 @@ internal sealed class WriteScheduler
     public void Compacted(Worker worker, bool isBusy)
     {
         using var held = Enter();
-        Held(worker, worker.Step!.Scope!.Lane).CompactAt = isBusy ? _time.DeadlineAfter(_compactionPause) : null;
+        var lane = Held(worker, worker.Step!.Scope!.Lane);
+        lane.CompactAt =
+            isBusy ? _time.DeadlineAfter(_compactionPause)
+            : lane.IsBusy ? _time.DeadlineAfter(CompactionDelay)
+            : null;
+        lane.IsBusy &= isBusy;
     }
 
     /// <summary>The first step that can begin now, or null. Sets <see cref="_dueIn"/> if there is none, and changes no lane.</summary>
@@ -623,7 +647,6 @@ internal sealed class WriteScheduler
             return null;
         }
 
-        _dueIn = MayDispatch ? DispatchDelay() : null;
         _discarded.RemoveAll(entry => entry.IsRefused || (entry.Index != LogIndex.Zero && entry.Index <= _lanes.Dispatched));
         var operation = ChooseOperation();
         return StepOf(_lanes.Cluster, mayExecute: false, out _) ?? operation ?? ChooseMaintenance() ?? ChooseLane();
@@ -785,7 +808,7 @@ internal sealed class WriteScheduler
 
         if (lane.CompactAt is { HasPassed: true })
         {
-            return new WriteStep.Compact(lane.Scope);
+            return new WriteStep.Compact(lane.Scope) { IsIdle = lane is { IsBusy: false, Backlog.Count: 0 } };
         }
 
         if (lane.Backlog.TryPeek(out var next))
@@ -892,7 +915,7 @@ internal sealed class WriteScheduler
                 break;
             case WriteStep.Transact:
                 (lane!.HasTransactionWork, lane.HasTransacted) = (false, true);
-                lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
+                NoteUsed(lane);
                 break;
             case WriteStep.Prepare or WriteStep.Replay:
                 lane!.PostponedAt = null;
@@ -939,19 +962,15 @@ internal sealed class WriteScheduler
     private bool MayDispatch =>
         _lanes.Dispatched < _committed && _hasContent && _repair is null && !_isStopping && !_lanes.HasBarrier && !_workers.IsExclusive;
 
-    /// <summary>How much longer a follower collects entries for a shared commit.</summary>
-    private TimeSpan DispatchDelay() => _leadership.IsLeader ? TimeSpan.Zero : _applyPacer.DelayOf(_committed);
-
-    /// <summary>Hands the next committed entries to their lanes, unless they should wait.</summary>
+    /// <summary>Hands the next committed entries to their lanes.</summary>
     private void Dispatch()
     {
-        if (!MayDispatch || DispatchDelay() > TimeSpan.Zero)
+        if (!MayDispatch)
         {
             return;
         }
 
-        var first = _lanes.Dispatched;
-        foreach (var entry in _log.Read(first.Next, _committed, DispatchedBytesMax).TakeWhile(_ => !_lanes.HasBarrier))
+        foreach (var entry in _log.Read(_lanes.Dispatched.Next, _committed, DispatchedBytesMax).TakeWhile(_ => !_lanes.HasBarrier))
         {
             var scope = _host.ScopeOf(entry);
             if (scope?.Lane == DatabaseName.Cluster && _host.Dispatching(entry) is { } effective && _lanes.Cluster.Backlog.Count > 0)
@@ -960,15 +979,21 @@ internal sealed class WriteScheduler
                 (_acknowledged ??= []).Add(new(scope, entry.Index, entry.Term, [(effective, [])]));
             }
 
-            _lanes.Dispatch(entry, scope);
+            _lanes.Dispatch(entry, scope, MayDefer);
             if (scope is not null)
             {
                 Settle(_lanes[scope.Lane]);
             }
         }
-
-        _applyPacer.Dispatched(_lanes.Dispatched - first, isBehind: _lanes.Dispatched < _committed);
     }
+
+    /// <summary>Whether nothing on this node waits for the next entry of a lane.</summary>
+    private bool MayDefer(string lane) =>
+        !_leadership.IsLeader
+        && lane != DatabaseName.Cluster
+        && !_position.IsAwaited(new(long.MaxValue), lane)
+        && !_pending.HasWritesTo(lane)
+        && !_host.HasSubscribers(lane);
 
     /// <summary>Notes whether the log has committed a lane's open entry, and whether its clients can be answered now.</summary>
     private void Settle(Lane lane)
@@ -1033,8 +1058,14 @@ internal sealed class WriteScheduler
 
     private void NoteChanged(Lane lane)
     {
-        lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
+        NoteUsed(lane);
         _checkpoints.NoteChanged(lane.Name);
+    }
+
+    private void NoteUsed(Lane lane)
+    {
+        lane.IsBusy = lane.CompactAt is not null;
+        lane.CompactAt ??= _time.DeadlineAfter(CompactionDelay);
     }
 
     private LaneBacklog? BacklogOf(Lane lane)
@@ -1107,7 +1138,18 @@ internal sealed class WriteScheduler
         _position.SetStopped([.. stopped.Select(file => file.Key)]);
     }
 
-    private void Reconsider() => Enter().Dispose();
+    private void OnWaiting(string? name)
+    {
+        using var held = Enter();
+        if (name is null)
+        {
+            _lanes.TouchAll();
+        }
+        else if (_lanes.Find(name) is { } lane)
+        {
+            _lanes.Hurry(lane);
+        }
+    }
 
     private LockScope Enter()
     {

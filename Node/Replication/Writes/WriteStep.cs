@@ -62,7 +62,11 @@ internal abstract record WriteStep(EntryScope? Scope)
     public sealed record Record(LogIndex First, LogIndex Last) : WriteStep(new EntryScope(DatabaseName.HistoryQuery.Value));
 
     /// <summary>Return free pages of a database for a moment, and call <see cref="WriteScheduler.Compacted"/>.</summary>
-    public sealed record Compact(EntryScope Scope) : WriteStep(Scope);
+    public sealed record Compact(EntryScope Scope) : WriteStep(Scope)
+    {
+        /// <summary>Whether the database has not been used for a while, and gives up its cache.</summary>
+        public bool IsIdle { get; init; }
+    }
 
     /// <summary>Sync a file for a checkpoint. If its lane is busy, the step does not have it.</summary>
     public sealed record Sync(string Name, bool HasLane) : WriteStep(HasLane ? new EntryScope(Name) : null);

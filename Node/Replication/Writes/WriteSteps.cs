@@ -183,8 +183,8 @@ internal sealed class WriteSteps(
             case WriteStep.Record(var first, var last):
                 entries.Record(worker, first, last);
                 break;
-            case WriteStep.Compact:
-                scheduler.Compacted(worker, isBusy: databases.Compact(step.Scope!.Lane));
+            case WriteStep.Compact compact:
+                scheduler.Compacted(worker, isBusy: databases.Compact(step.Scope!.Lane, compact.IsIdle));
                 break;
             case WriteStep.Sync(var name, var hasLane):
                 databases.Sync(name, hasLane);

@@ -19,13 +19,25 @@ public sealed class StalenessTrackerTests
     }
 
     [Fact]
+    public async Task A_database_is_not_stale_because_another_one_is_behind()
+    {
+        _applied.SetBacklog("deferred", new(3));
+        _applied.Dispatch(new(5));
+
+        await ConfirmAsync(5);
+
+        _tracker.Measure(_applied.AppliedOf("other")).Should().Be(TimeSpan.Zero);
+        _tracker.Measure(_applied.AppliedOf("deferred")).Should().BeNull();
+    }
+
+    [Fact]
     public async Task Staleness_is_unknown_until_the_node_has_caught_up()
     {
-        _tracker.Measure().Should().BeNull();
+        _tracker.Measure(_applied.Applied).Should().BeNull();
         await ConfirmAsync(5);
-        _tracker.Measure().Should().BeNull();
+        _tracker.Measure(_applied.Applied).Should().BeNull();
         _applied.Dispatch(new(5));
-        _tracker.Measure().Should().Be(TimeSpan.Zero);
+        _tracker.Measure(_applied.Applied).Should().Be(TimeSpan.Zero);
     }
 
     [Fact]
@@ -33,9 +45,9 @@ public sealed class StalenessTrackerTests
     {
         await ConfirmAsync(0);
         Pass(70);
-        _tracker.Measure().Should().Be(TimeSpan.FromMilliseconds(70));
+        _tracker.Measure(_applied.Applied).Should().Be(TimeSpan.FromMilliseconds(70));
         await ConfirmAsync(0);
-        _tracker.Measure().Should().Be(TimeSpan.Zero);
+        _tracker.Measure(_applied.Applied).Should().Be(TimeSpan.Zero);
     }
 
     [Fact]
@@ -48,9 +60,9 @@ public sealed class StalenessTrackerTests
         }
 
         _applied.Dispatch(new(7));
-        _tracker.Measure().Should().Be(TimeSpan.FromMilliseconds(200), "entry 7 was reported 4 reports ago");
+        _tracker.Measure(_applied.Applied).Should().Be(TimeSpan.FromMilliseconds(200), "entry 7 was reported 4 reports ago");
         _applied.Dispatch(new(10));
-        _tracker.Measure().Should().Be(TimeSpan.FromMilliseconds(50));
+        _tracker.Measure(_applied.Applied).Should().Be(TimeSpan.FromMilliseconds(50));
     }
 
     [Fact]
@@ -63,10 +75,10 @@ public sealed class StalenessTrackerTests
         }
 
         _applied.Dispatch(new(4999));
-        _tracker.Measure().Should().BeGreaterThan(TimeSpan.FromSeconds(1), "some reports were dropped");
+        _tracker.Measure(_applied.Applied).Should().BeGreaterThan(TimeSpan.FromSeconds(1), "some reports were dropped");
         _applied.Dispatch(new(5000));
         await ConfirmAsync(5000);
-        _tracker.Measure().Should().Be(TimeSpan.Zero);
+        _tracker.Measure(_applied.Applied).Should().Be(TimeSpan.Zero);
     }
 
     [Fact]
@@ -77,7 +89,7 @@ public sealed class StalenessTrackerTests
         Pass(2000);
         _answer.SetResult(LogIndex.Zero);
         await index;
-        _tracker.Measure().Should().Be(TimeSpan.FromSeconds(2));
+        _tracker.Measure(_applied.Applied).Should().Be(TimeSpan.FromSeconds(2));
     }
 
     private Task<LogIndex> ConfirmAsync(long index)

@@ -58,6 +58,8 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
 
     bool ILaneHost.IsDoubted(string database) => false;
 
+    bool ILaneHost.HasSubscribers(string database) => database == "followed";
+
     bool IAvailability.HasAlarm(string database) => false;
 
     IReadOnlySet<string> ILaneHost.Databases { get; } = new HashSet<string> { "a", "b" };
@@ -384,12 +386,122 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     }
 
     [Fact]
-    public async Task A_local_read_sees_the_entries_that_a_follower_has_delayed()
+    public void A_busy_follower_applies_the_entries_of_each_database_together_and_does_not_lag()
     {
-        Lead(new(1));
-        ApplyAll(ApplyPacer.StreakMin, databaseCount: 1);
         _scheduler.Committed(Append(new("a")).Index);
-        Drain(_first).Should().BeEmpty();
+        Defer("a");
+        List<WriteStep.Replay> replays = [];
+        var started = _time.GetTimestamp();
+        for (var i = 0; replays.Count == 0; i++)
+        {
+            (_scheduler.Lag, _scheduler.Reached).Should().Be((0, _log.LastIndex));
+            _time.Advance(LogTraffic.Pause / 2);
+            _scheduler.Committed(Append(new(i % 2 == 0 ? "b" : "a")).Index);
+            _scheduler.Sweep(0);
+            replays.AddRange(Drain(_first).OfType<WriteStep.Replay>());
+        }
+
+        _time.GetElapsedTime(started).Should().Be(Deferral.Delay);
+        replays.Should().ContainSingle().Which.Entries.Should().HaveCount(51);
+    }
+
+    [Theory]
+    [InlineData("a pause")]
+    [InlineData("an election")]
+    [InlineData("a transaction")]
+    [InlineData("a drop")]
+    [InlineData("a full batch")]
+    [InlineData("a wait for all")]
+    public void Deferred_entries_are_applied_after(string cause)
+    {
+        Defer("a");
+
+        switch (cause)
+        {
+            case "a pause":
+                _time.Advance(LogTraffic.Pause);
+                _scheduler.Sweep(0);
+                break;
+            case "an election":
+                Lead(_self);
+                break;
+            case "a transaction":
+                _scheduler.TransactionChanged("a", hasWork: false);
+                break;
+            case "a drop":
+                _scheduler.Committed(Append(new(DatabaseName.Cluster) { Others = ["a"] }).Index);
+                break;
+            case "a full batch":
+                _scheduler.Committed(Enumerable.Range(1, Lane.SharedMax - 1).Select(_ => Append(new("a"))).ToList()[^1].Index);
+                break;
+            default:
+                _ = _position.WaitForAsync(null, _log.LastIndex, default);
+                break;
+        }
+
+        Drain(_first);
+        _position.Applied.Should().Be(_log.LastIndex);
+    }
+
+    [Theory]
+    [InlineData("followed")]
+    [InlineData("read")]
+    [InlineData("awaited")]
+    public void Entries_that_a_client_is_likely_to_need_are_not_deferred(string database)
+    {
+        _scheduler.Committed(Append(new(database)).Index);
+        Defer();
+        _scheduler.FindDeferred("read").Should().BeNull();
+        _ = _position.WaitForAsync("awaited", new(1000), default);
+
+        _scheduler.Committed(Append(new(database)).Index);
+
+        Drain(_first).Should().ContainSingle().Which.Should().BeOfType<WriteStep.Replay>();
+    }
+
+    [Fact]
+    public void Deferred_entries_count_as_lag_if_they_are_not_applied_a_second_after_their_wait()
+    {
+        Defer("a");
+        Pass(LogTraffic.Pause);
+        _scheduler.Lag.Should().Be(0);
+
+        Pass(TimeSpan.FromSeconds(1));
+
+        (_scheduler.Lag, _scheduler.Reached).Should().Be((1, _log.LastIndex.Previous));
+    }
+
+    [Fact]
+    public void A_database_gives_up_its_cache_only_when_it_was_not_used_since_the_last_look()
+    {
+        ApplyAll(entryCount: 1, databaseCount: 1);
+        ApplyAll(entryCount: 1, databaseCount: 1);
+        List<WriteStep> steps = [];
+
+        for (var i = 0; i < 3; i++)
+        {
+            Pass(WriteScheduler.CompactionDelay);
+            steps.AddRange(Drain(_first));
+        }
+
+        steps.OfType<WriteStep.Compact>().Select(step => step.IsIdle).Should().Equal(false, true);
+    }
+
+    [Fact]
+    public void A_new_leader_first_applies_the_deferred_entries_that_a_client_waits_for()
+    {
+        Defer("a", "b", "c");
+        Lead(_self);
+
+        _scheduler.TransactionChanged("b", hasWork: false);
+
+        Drain(_first).OfType<WriteStep.Replay>().Select(step => step.Scope!.Lane).Should().Equal("b", "a", "c");
+    }
+
+    [Fact]
+    public async Task A_local_read_sees_the_entries_that_a_follower_has_deferred()
+    {
+        Defer("a", "b");
         var barrier = new ReadBarrier(
             _scheduler,
             _position,
@@ -398,7 +510,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             _ => throw new NotSupportedException(),
             () => null,
             _ => throw new NotSupportedException(),
-            () => null,
+            _ => null,
             _ => null,
             default,
             _time
@@ -651,6 +763,15 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
     }
 
     /// <summary>Applies and records entries of databases that are named by their numbers.</summary>
+    /// <summary>Lets a follower defer an entry of each database.</summary>
+    private void Defer(params string[] databases)
+    {
+        Lead(new(1));
+        ApplyAll(LogTraffic.BusyCountMin, databaseCount: 1);
+        Array.ForEach(databases, name => _scheduler.Committed(Append(new(name)).Index));
+        Drain(_first).Should().BeEmpty();
+    }
+
     private void ApplyAll(int entryCount, int databaseCount)
     {
         for (var i = 0; i < entryCount; i++)

@@ -519,26 +519,78 @@ public sealed partial class DatabaseSetTests : IDisposable
     }
 
     [Fact]
-    public async Task A_sync_that_fails_on_the_thread_of_a_query_lets_no_checkpoint_pass()
+    public void Closing_does_not_sync_a_database_but_the_next_checkpoint_does()
     {
-        for (var i = 0; i < 9; i++)
+        CreateWithLog();
+        using var logSyncs = DiskFault.Arm(PathOf("a") + "-wal", FaultyCall.Sync);
+
+        CloseFirst();
+
+        logSyncs.Count.Should().Be(0);
+        _set.Invoking(set => set.Sync("a", hasLane: true)).Should().Throw<StorageFailedException>();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_checkpoint_notices_that_the_disk_has_lost_writes_of_a_closed_database(bool hasLane)
+    {
+        CreateWithLog();
+        CloseFirst();
+
+        File.WriteAllBytes(PathOf("a") + "-wal", []);
+
+        _set.Invoking(set => set.Sync("a", hasLane)).Should().Throw<StorageFailedException>().Which.IsDamage.Should().BeTrue();
+    }
+
+    [Theory]
+    [InlineData("SELECT count(*) FROM t", true)]
+    [InlineData("INSERT INTO t VALUES (2)", false)]
+    public async Task Another_program_may_read_a_closed_database_with_a_log_but_not_write_it(string sql, bool isUsable)
+    {
+        CreateWithLog();
+        CloseFirst();
+
+        using (var other = PlainSqlite.Open(PathOf("a"), isForeign: true))
         {
-            Create($"d{i}");
+            PlainSqlite.Run(other, sql);
         }
 
-        Do("d0", "CREATE TABLE t(a)");
-        using (var fault = DiskFault.Arm(PathOf("d0"), FaultyCall.Sync))
-        {
-            for (var i = 0; i < 16; i++)
-            {
-                (await ReadAsync($"d{1 + (i % 8)}", "SELECT 1")).Should().Be(1);
-            }
+        File.Exists(PathOf("a") + "-wal").Should().BeFalse("SQLite has copied it into the file");
+        var error = await Record.ExceptionAsync(async () => (await ReadAsync("a", "SELECT count(*) FROM t")).Should().Be(1));
+        (error is null, error is StorageFailedException { IsDamage: true }).Should().Be((isUsable, !isUsable));
+    }
 
-            fault.Count.Should().Be(1, "a failed sync is not repeated");
+    [Fact]
+    public void The_log_of_a_closed_database_does_not_make_an_older_copy_look_current()
+    {
+        CreateWithLog();
+        var older = File.ReadAllBytes(PathOf("a"));
+        _set.Sync("a", hasLane: true);
+        Do("a", "CREATE TABLE later(a)");
+        CloseFirst();
+
+        File.WriteAllBytes(PathOf("a"), older);
+
+        _set.Invoking(set => set.LeaseForWriting("a")).Should().Throw<StorageFailedException>().Which.IsDamage.Should().BeTrue();
+    }
+
+    [Fact]
+    public void The_log_of_a_database_that_is_closed_after_each_write_stays_small_and_ends_with_the_node()
+    {
+        CreateWithLog();
+        for (var i = 0; i < 80; i++)
+        {
+            Do("a", "INSERT INTO t VALUES (randomblob(8000))");
+            CloseFirst();
+            FileStamp.Of(PathOf("a") + "-wal").ByteCount.Should().BeLessThan(500_000);
         }
 
-        _set.Invoking(set => set.WriteCheckpoint(set.FindLastIndex())).Should().Throw<StorageFailedException>();
-        _set.Invoking(set => set.CloseExcess()).Should().Throw<StorageFailedException>();
+        Do("a", "INSERT INTO t VALUES (1)");
+        CloseFirst();
+        _set.Dispose();
+
+        _folder.GetFiles("*-wal").Should().BeEmpty();
     }
 
     [Fact]
@@ -556,6 +608,22 @@ public sealed partial class DatabaseSetTests : IDisposable
         var set = new DatabaseSet(folder ?? _folder.FullName, new() { OpenDatabasesMax = 8, ReaderCount = 4 });
         set.Open(baseIndex, findChanged: FindChanged);
         return set;
+    }
+
+    /// <summary>Creates the database "a" with a row that is only in its write-ahead log, and enough others to close it.</summary>
+    private void CreateWithLog()
+    {
+        Enumerable.Range(0, 8).ToList().ForEach(i => Create($"d{i}"));
+        Create("a");
+        Do("a", "CREATE TABLE t(a)", "INSERT INTO t VALUES (1)");
+    }
+
+    /// <summary>Uses the other databases of <see cref="CreateWithLog"/>, so that "a" is closed.</summary>
+    private void CloseFirst()
+    {
+        Enumerable.Range(0, 8).ToList().ForEach(i => _set.LeaseForWriting($"d{i}").Dispose());
+        _set.CloseExcess();
+        _set.HasOpen("a").Should().BeFalse();
     }
 
     private HashSet<string>? FindChanged(long after)
