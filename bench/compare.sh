@@ -7,6 +7,8 @@
 # The same for an unchanged application for SQLite: bench/compare.sh --round-trip 2ms --bridge follower --workloads page,mix --clients 1,16
 # What a .NET application gets from DistDb and PostgreSQL: bench/compare.sh --provider [key,ef-row,...]
 # The JSON API compared with that of an earlier commit, which is built once into artifacts/baseline/: bench/compare.sh --baseline [COMMIT]
+# The cost of writes with 600 tenants, compared with PostgreSQL or an earlier commit: bench/compare.sh --costs [CASES] [--baseline COMMIT]
+# POSTGRES_BIN names the folder of another PostgreSQL than Debian's.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
@@ -68,10 +70,11 @@ if [[ -n $baseline && ! "$*" =~ --(help|baseline-executable) ]]; then
   set -- "$@" --baseline-executable "$executable"
 fi
 
+applications='workloads|round-trip|transaction-mode|bridge'
 peers=dqlite,etcd,postgresql,galera
 if [[ "$*" == *--baseline-executable* ]]; then
   peers=
-elif [[ "$*" =~ --(workloads|round-trip|transaction-mode|bridge|provider) ]]; then
+elif [[ "$*" =~ --($applications|provider|costs) ]]; then
   peers=postgresql
 elif [[ "$*" =~ --peers[\ =]([a-z,]+) ]]; then
   peers=${BASH_REMATCH[1]}
@@ -80,6 +83,7 @@ fi
 declare -A programs=()
 packages=()
 [[ $peers != *dqlite* ]] || programs+=([cc]=build-essential)
+[[ ! "$*" =~ --($applications) ]] || programs+=([cc]=build-essential)
 [[ $peers != *etcd* ]] || programs+=([etcd]=etcd-server)
 [[ $peers != *postgresql* ]] || programs+=([initdb]=postgresql)
 [[ $peers != *galera* ]] || programs+=([mariadbd]=mariadb-server [sysbench]=sysbench [rsync]=rsync)
@@ -107,6 +111,12 @@ fi
 if [[ $peers == *dqlite* && "$*" != *--help* ]]; then
   DQLITE_NODE=$("$root/bench/dqlite.sh")
   export DQLITE_NODE
+fi
+
+if [[ "$*" =~ --($applications) && "$*" != *--help* ]]; then
+  export DELAY_PROXY=$root/artifacts/delay
+  mkdir -p "$root/artifacts"
+  cc -O2 -Wall -o "$DELAY_PROXY" "$root/bench/Applications/delay.c"
 fi
 
 . "$root/bench/build.sh"

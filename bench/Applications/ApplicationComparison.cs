@@ -19,8 +19,7 @@ internal sealed class ApplicationComparison(
 )
 {
     /// <summary>Explains the table.</summary>
-    public const string Legend =
-        "Processor times and retries are per transaction. The client's time includes the proxies. All invariants held.";
+    public const string Legend = "Processor times and retries are per transaction. They omit the proxies. All invariants held.";
 
     private static readonly Mix _mix = new(new(), new());
 

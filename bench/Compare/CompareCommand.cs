@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using DistDb.Bench.Applications;
+using DistDb.Bench.Costs;
 using DistDb.Bench.Provider;
 using DistDb.Tools;
 
@@ -72,6 +73,14 @@ internal static class CompareCommand
             Description = "Compare the JSON API with that of this build of distdb; compare.sh --baseline [COMMIT] builds one",
         };
         baseline.AcceptExistingOnly();
+        string[] costNames = [.. CostCase.All.Select(one => one.Name)];
+        var costs = OptionLists.Create<int>(
+            "--costs",
+            "Compare the cost of writes with 600 tenants with PostgreSQL or the baseline, in these cases; without a value, in all",
+            string.Join(',', costNames),
+            text => Array.IndexOf(costNames, text) is var i and >= 0 ? i : null
+        );
+        costs.Arity = ArgumentArity.ZeroOrOne;
         var json = new Option<bool>("--json") { Description = "Print JSON" };
         var command = new Command("compare", "Start three nodes of DistDb and of each other system, and measure them alternately")
         {
@@ -89,15 +98,16 @@ internal static class CompareCommand
             bridge,
             provider,
             baseline,
+            costs,
             json,
         };
         Option[] applicationOptions = [workloads, roundTrip, mode, bridge];
         command.Validators.Add(result =>
         {
-            Option[][] comparisons = [applicationOptions, [provider], [baseline], [peers]];
+            Option[][] comparisons = [applicationOptions, [provider], [baseline, costs], [peers]];
             if (comparisons.Count(options => options.Any(option => result.GetResult(option) is { Implicit: false })) > 1)
             {
-                result.AddError("Choose one comparison: --peers, --provider, --baseline, or the application workloads.");
+                result.AddError("Choose one comparison: --peers, --provider, --costs or --baseline, or the application workloads.");
             }
         });
         command.SetTool(
@@ -124,6 +134,14 @@ internal static class CompareCommand
                             await new ProviderComparison(cases, plan).RunAsync(Subfolder, cancellation),
                             ProviderComparison.Legend
                         );
+                    }
+
+                    if (parsed.GetResult(costs) is { Implicit: false })
+                    {
+                        CostCase[] cases = [.. parsed.GetRequiredValue(costs).Values.Distinct().Order().Select(i => CostCase.All[i])];
+                        var comparison = new CostComparison(cases, plan.Rounds, parsed.GetValue(baseline)?.FullName);
+                        (await comparison.RunAsync(Subfolder, cancellation)).Write(Console.Out, isCsv: false);
+                        return ExitCode.Success;
                     }
 
                     if (parsed.GetValue(baseline) is { FullName: var executable })

@@ -25,7 +25,7 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
     public override string Name => "distdb";
 
     /// <summary>Further options for the nodes.</summary>
-    public IReadOnlyList<string> Options { get; init; } = [];
+    public IReadOnlyList<string> Options { get; set; } = [];
 
     /// <summary>With this, node 0 runs in this process. It replaces the <see cref="Peer.Route"/> to that node.</summary>
     public Func<int, IPEndPoint>? RouteToEmbedded { get; init; }
@@ -146,6 +146,31 @@ internal sealed class DistDbPeer(string folder, int nodeCount = Peer.ComparedNod
         Array.ForEach(ids, id => Nodes[id]!.Dispose());
         Array.ForEach(ids, Start);
     }
+
+    /// <summary>Kills all nodes, and starts them with other <see cref="Options"/>.</summary>
+    public Task RestartWithAsync(IReadOnlyList<string> options, CancellationToken cancellation)
+    {
+        Options = options;
+        Restart([.. Enumerable.Range(0, NodeCount)]);
+        return WaitUntilReadyAsync(cancellation);
+    }
+
+    /// <summary>Waits until all nodes have applied what any of them has committed. Unlike a read, this does not hurry them.</summary>
+    public Task WaitUntilAppliedAsync(CancellationToken cancellation) =>
+        Waiting.UntilAsync(
+            "DistDb's nodes have applied the log",
+            async () =>
+            {
+                var nodes = await Task.WhenAll(
+                    Enumerable.Range(0, NodeCount).Select(id => _client.GetStatusAsync(AddressOf(id), cancellation))
+                );
+                return nodes.Min(node => node.AppliedIndex) >= nodes.Max(node => node.CommitIndex);
+            },
+            Running,
+            timeout: TimeSpan.FromMinutes(2),
+            pause: TimeSpan.FromMilliseconds(200),
+            cancellation
+        );
 
     /// <summary>Kills a follower with <c>kill -9</c> and restarts it.</summary>
     /// <returns>The time from its start until it serves requests.</returns>

@@ -22,14 +22,17 @@ internal sealed class PostgresPeer(string folder) : Peer
     /// <summary>The port of the node that accepts writes.</summary>
     public int PrimaryPort => _basePort;
 
-    /// <summary>Folder of the newest version's programs on Debian; on other systems, they are found through the path.</summary>
+    /// <summary>
+    /// The folder of its programs: <c>POSTGRES_BIN</c>, or that of Debian's newest version. Otherwise they are found through the path.
+    /// </summary>
     private static string Programs { get; } =
-        Directory.Exists("/usr/lib/postgresql")
+        Environment.GetEnvironmentVariable("POSTGRES_BIN") is { Length: > 0 } chosen ? chosen + "/"
+        : Directory.Exists("/usr/lib/postgresql")
             ? Directory
                 .EnumerateDirectories("/usr/lib/postgresql")
                 .OrderBy(path => int.Parse(Path.GetFileName(path), CultureInfo.InvariantCulture))
                 .Last() + "/bin/"
-            : "";
+        : "";
 
     public override string? Describe(Job job) =>
         job switch
