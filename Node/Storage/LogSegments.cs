@@ -20,7 +20,9 @@ internal sealed class LogSegments
     /// <summary>Small enough that adding a slot delays a write by about a millisecond.</summary>
     private const int SlotBytes = 256 << 10;
 
-    /// <summary>Linux caches a large write as one unit, and then spends time on all of it for each small write and sync within it.</summary>
+    /// <summary>
+    /// Linux caches a large write as one unit, and then spends time on all of it for each small write and sync within it.
+    /// </summary>
     private const int PageBytes = 4096;
 
     private const int LabelBytes = 16;

@@ -51,12 +51,12 @@ transactions=Replication/Transactions
 writer=Database/Writes/DatabaseWriter.cs
 batches=Replication/Writes/BatchExecutor.cs
 mutate results-not-compared 0 Database/Writes/TransactionSteps.cs 'step.Digest is { } seen' '!BUG && @'
-mutate commit-ignores-its-batch - $batches ': batch.Succeeded.Count == 0 && ' ': (BUG || batch.Succeeded.Count == 0) && '
+mutate commit-ignores-its-batch 2 $batches ': batch.Succeeded.Count == 0 && ' ': (BUG || batch.Succeeded.Count == 0) && '
 mutate commit-ignores-position 3 $batches 'databases.PositionOf(name) <= commit.Position' '(BUG || @)'
 mutate effect-not-checked 2 $batches 'Expected = journal.Effect' 'Expected = BUG ? null : journal.Effect'
 mutate transaction-outlives-restore 5 $transactions/TransactionRunner.cs 'return !hasSeenContent' \
   'return BUG && !isOvertaken || !hasSeenContent'
-mutate transaction-time-goes-back - Database/Writes/TransactionSteps.cs '!transaction.IsPinned && ' '!BUG && @'
+mutate transaction-time-goes-back 5 Database/Writes/TransactionSteps.cs '!transaction.IsPinned && ' '!BUG && @'
 
 # Broken rules of the write lock.
 mutate lock-holder-behind 0 $transactions/Transaction.cs 'var (granted, timeMs) = wanted.Grant!;' \
@@ -66,7 +66,7 @@ mutate overtaken-holder-commits 0 $batches 'isOvertaken: journal.IsPinned' '@ &&
 mutate lock-not-exclusive 0 Replication/Writes/WriteQueue.cs 'lane.LockHolder = granted;' 'if (!BUG) @'
 mutate silent-holder-keeps-lock 5 $transactions/LockTable.cs 'if (held.AskedAt is { } askedAt' 'if (!BUG && held.AskedAt is { } askedAt'
 mutate hanging-node-keeps-lock 55 Replication/Replica.cs '() => Disks.IsHanging' '@ && !BUG'
-mutate unknown-lock-not-released - $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
+mutate unknown-lock-not-released 2 $transactions/NodeLocks.cs 'return reply.Grant is null' '@ || BUG'
 mutate awaited-holder-has-no-limit 1 $transactions/Transaction.cs '_held.Lock is { IsAwaited: true }' '!BUG && @'
 mutate stop-does-not-drain 0 $transactions/TransactionRegistry.cs 'open => !open.IsIdle' '@ && !BUG'
 
@@ -78,7 +78,7 @@ mutate old-leader-not-awaited 0 $transactions/ResumptionWait.cs ' && !leadership
 
 # Broken rules for a client that resumes its transaction on another node.
 mutate claim-waits-in-line 0 $transactions/LockTable.cs 'claim is not null' '@ && !BUG'
-mutate claim-at-any-position - $transactions/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
+mutate claim-at-any-position 4 $transactions/LockTable.cs 'databases.PositionOf(wanted.Database) <= position' 'BUG || @'
 mutate claim-ignores-predecessor 3 $transactions/LockTable.cs 'databases.LastTransactionOf(' 'BUG || @'
 mutate database-not-reserved 8 $transactions/LockTable.cs 'isReserved: true' 'isReserved: !BUG'
 mutate resumed-with-new-seed 0 $transactions/Transaction.cs 'options.Resumes?.Context ??' '(BUG ? null : options.Resumes?.Context) ??'
@@ -109,12 +109,12 @@ mutate offline-ignores-results 4 Commands/GeneratedKeys.cs 'FindDifference(resul
 
 # Broken rules for deferred entries and closed databases.
 scheduler=Replication/Writes/WriteScheduler.cs
-mutate read-misses-deferred - $scheduler 'return deferral is { CatchUp' 'return !BUG && deferral is { CatchUp'
-mutate subscriber-is-deferred - $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
-mutate own-write-is-deferred - $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
-mutate deferral-outlasts-pause - Replication/Writes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
-mutate deferred-entries-lag - Replication/Writes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
-mutate closed-database-not-synced - Database/DatabaseSet.cs 'using var lease = _databases.LeaseToSync(name);' \
+mutate read-misses-deferred 0 $scheduler 'return deferral is { CatchUp' 'return !BUG && deferral is { CatchUp'
+mutate subscriber-is-deferred 0 $scheduler '!_host.HasSubscribers(lane)' '(BUG || @)'
+mutate own-write-is-deferred 0 $scheduler '!_pending.HasWritesTo(lane)' '(BUG || @)' '&& _pending.HasWritesTo(name)' '@ && !BUG'
+mutate deferral-outlasts-pause 2 Replication/Writes/Deferral.cs '|| !traffic.IsBusy' '@ && !BUG'
+mutate deferred-entries-lag 5 Replication/Writes/Deferral.cs 'bool IsLate =>' '@ BUG ||'
+mutate closed-database-not-synced 0 Database/DatabaseSet.cs 'using var lease = _databases.LeaseToSync(name);' \
   'if (BUG && !HasOpen(name)) return; @'
 
 # Broken rules in the code around the Raft core. For those of votes, conflicts and membership, see its own SabotageTests.

@@ -35,7 +35,9 @@ internal sealed record NodeStatus
 
     public required long AppliedIndex { get; init; }
 
-    /// <summary>The last entry that is applied, or deferred on purpose (ADR 62). Lag is measured from it. Null before version 0.7.</summary>
+    /// <summary>
+    /// The last entry that is applied, or deferred on purpose (ADR 62). Lag is measured from it. Null before version 0.7.
+    /// </summary>
     public long? ReachedIndex { get; init; }
 
     /// <summary>The oldest entry in the log, or the next index if the log is empty.</summary>

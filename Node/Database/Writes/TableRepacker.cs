@@ -6,8 +6,9 @@ namespace DistDb.Node.Database.Writes;
 
 /// <summary>
 /// Executes <c>VACUUM</c>: fills the pages of the user's tables and indexes, so that fewer are needed. The rows of each table are copied
-/// to a temporary table, deleted, and inserted again with their rowids. SQLite's own <c>VACUUM</c> cannot be part of a transaction, and changes rowids and
-/// the order of the schema. This one is an ordinary write, so it has a time limit, is atomic, and does not affect readers.
+/// to a temporary table, deleted, and inserted again with their rowids. SQLite's own <c>VACUUM</c> cannot be part of a transaction, and
+/// changes rowids and the order of the schema. This one is an ordinary write, so it has a time limit, is atomic, and does not affect
+/// readers.
 /// </summary>
 internal sealed class TableRepacker(Connection connection)
 {

@@ -161,7 +161,8 @@ internal sealed class NodeLocks(
 
     /// <summary>
     /// The holder of a lock has executed a statement. A slow sync can block the thread that receives the leader's questions, so the node
-    /// then answers unasked, even if its disk hangs: this holder has just shown that it is not stuck. If that lasts, it assumes that others wait, or no time limit would end the transaction.
+    /// then answers unasked, even if its disk hangs: this holder has just shown that it is not stuck. If that lasts, it assumes that others
+    /// wait, or no time limit would end the transaction.
     /// </summary>
     public void NoteActive(WriteLock held)
     {

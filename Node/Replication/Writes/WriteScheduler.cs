@@ -116,7 +116,9 @@ internal sealed class WriteScheduler
         };
     }
 
-    /// <summary>The number of committed entries that are not applied, without those that are deferred, or wait for a long write or for a copy.</summary>
+    /// <summary>
+    /// The number of committed entries that are not applied, without those that are deferred, or wait for a long write or for a copy.
+    /// </summary>
     public long Lag
     {
         get
