@@ -397,7 +397,9 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     /// <summary>Whether the wait for a write is over. The caller holds the lock.</summary>
     private bool HasExpired(Pending pending, bool isSettled)
     {
-        if (pending.Abandoned.IsCancellationRequested)
+        // Waiting longer for a skipped write would tell nothing more, and a commit would keep its write lock meanwhile.
+        var staysUnknown = pending.MayBeSkipped && !isSettled && HasPassedItsTerm(pending);
+        if (pending.Abandoned.IsCancellationRequested || staysUnknown)
         {
             return true;
         }
@@ -515,7 +517,10 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
         // A leader that fails after it has appended a write may have replicated it. Sent to the next leader at once, the write would be
         // applied twice. Once this node has applied a later term, it has seen every entry that could contain the write.
         pending.SentTerm == Term.Zero
-        || (pending.SentTerm < _appliedTerm && !pending.MayBeSkipped && !_behind.Contains(pending.Command.Lane));
+        || (HasPassedItsTerm(pending) && !pending.MayBeSkipped);
+
+    /// <summary>Whether this node has applied or skipped every entry that could contain the last attempt of a write.</summary>
+    private bool HasPassedItsTerm(Pending pending) => pending.SentTerm < _appliedTerm && !_behind.Contains(pending.Command.Lane);
 
     /// <summary>Whether a write can still be sent to the leader of a term, now or when it is settled.</summary>
     private static bool MayGoTo(Pending pending, Term term) => pending.SentTerm == term || !(pending.MayBeSkipped || pending.IsOvertaken);

@@ -51,6 +51,23 @@ public sealed class PendingWritesTests
     }
 
     [Fact]
+    public async Task Skipped_write_ends_as_soon_as_no_later_entry_can_contain_it()
+    {
+        Lead(1, term: 3);
+        var write = Submit();
+        _pending.Skipped();
+        Lead(2, term: 4);
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
+        write.IsCompleted.Should().BeFalse("the log may still have entries of its term");
+
+        _pending.AppliedTerm(new(4), new HashSet<string>());
+        _pending.Sweep(new Dictionary<string, LaneBacklog>());
+
+        write.IsCompleted.Should().BeTrue();
+        (await write).Should().BeOfType<WriteResult.NotDone>().Which.Failure.Code.Should().Be(FailureCode.OutcomeUnknown);
+    }
+
+    [Fact]
     public void Writes_are_resent_with_the_same_id_within_a_term()
     {
         Lead(1, term: 3);
