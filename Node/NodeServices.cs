@@ -184,6 +184,12 @@ internal static class NodeServices
             provider.GetRequiredService<ReadBarrier>(),
             provider.GetRequiredService<NodeMonitor>(),
             provider.GetRequiredService<ClusterNode>().Timelines,
+            provider.GetRequiredService<ClusterNode>().AgreedTime,
+            provider.GetRequiredService<ClusterNode>().ArchiveAsync,
+            () =>
+                provider.GetRequiredService<StatusBuilder>().FindLongerHistory() is { } node
+                    ? (node.Id, node.Backups!.Target, node.Archive!.Target)
+                    : null,
             objects => provider.GetService<BackupSchedule>()?.Suspect(objects)
         ));
         services.AddCors();
@@ -262,7 +268,7 @@ internal static class NodeServices
     }
 
     /// <summary>Must not need the container, because an application's exporter may read gauges after the node was disposed.</summary>
-    private static Func<DateTimeOffset?> CertificateExpiryOf(TlsStore tls) => () => tls.Current.Certificate?.NotAfter.ToUniversalTime();
+    private static Func<DateTimeOffset?> CertificateExpiryOf(TlsStore tls) => () => tls.Current.ExpiresAt;
 
     private static Func<TokenSet?> TokensOf(IServiceProvider provider)
     {
@@ -287,6 +293,8 @@ internal static class NodeServices
             target,
             new(target, options.Keys, node.Topology.Self.Value, node.Backups.CopyIndexOf, node.TransferFolder.Path)
             {
+                HasArchive = archive is not null,
+
                 // A node that is catching up may know only an old membership, or none.
                 IsMember = id => !node.Readiness.IsReady || node.Topology.Membership.Find(new(id)) is not null,
             },
@@ -294,10 +302,11 @@ internal static class NodeServices
             () => node.Readiness is { IsReady: true, HasBestFiles: true },
             token => node.Backups.PinAsync(name: null, isStrong: true, token),
             node.TransferFolder.Path,
-            TimeProvider.System,
+            node.AgreedTime,
             provider.GetRequiredService<ILogger<BackupSchedule>>()
         )
         {
+            Memory = new(node.Folder.UsedBackupsPath, target.Name),
             AwaitsRestore = () => node.Readiness.AwaitsRestore,
             LacksMain = () => node.Timelines.LacksMain,
             KeptIndexOf = node.KeptIndexOf,

@@ -11,6 +11,9 @@ internal sealed class ArchivePlan
     /// <summary>The name in the spool for entries that affect all databases.</summary>
     private const string All = "*";
 
+    /// <summary>A recent entry may seem to be this far in the future, because the machine that restores has its own clock.</summary>
+    private const long ClockErrorMaxMs = 60_000;
+
     private readonly EntrySpool _spool;
     private readonly Func<string, bool> _includes;
 
@@ -126,6 +129,7 @@ internal sealed class ArchivePlan
             var batch = BatchOf(archived.Entry);
             if (batch?.TimeMs > target.TimeMs)
             {
+                RequirePast(batch.TimeMs, target);
                 return true;
             }
 
@@ -154,6 +158,20 @@ internal sealed class ArchivePlan
         }
 
         return target.IsLast && Index >= log.Head.LastIndex;
+    }
+
+    /// <summary>A time in the future is wrong, so it does not show whether its entry was written before or after the target.</summary>
+    /// <param name="nextMs">The time of the first entry that seems to be after the target.</param>
+    private void RequirePast(long nextMs, PointInTimeTarget target)
+    {
+        if (nextMs > (target.Time ?? TimeProvider.System).GetUtcNow().ToUnixTimeMilliseconds() + ClockErrorMaxMs)
+        {
+            throw new PointInTimeException(
+                $"It is unknown which writes happened before {target}. After {PointInTime.Describe(Index, TimeMs)}, the log's time jumps "
+                    + $"to {PointInTimeTarget.Describe(nextMs)}, which is in the future. Either the cluster's clocks were wrong, or this "
+                    + "machine's clock is. Specify the number of an entry instead of a time, or \"last\"."
+            );
+        }
     }
 
     /// <summary>Reads the first pieces of the files that were being uploaded when the backup was created.</summary>

@@ -44,6 +44,7 @@ internal sealed class LogArchiver(
     private long? _failedAt;
     private long? _failureLoggedAt;
     private long _archivedIndex;
+    private long _requestedIndex;
     private LogEnd? _writtenEnd;
 
     /// <summary>The folder.</summary>
@@ -56,8 +57,10 @@ internal sealed class LogArchiver(
         private set => Interlocked.Exchange(ref _archivedIndex, value.Value);
     }
 
-    /// <summary>Whether the open segment is old enough to be closed by the next <see cref="Sweep"/>.</summary>
-    public bool IsDue => _piece is not null && time.GetElapsedTime(_begunAt) >= options.Interval;
+    /// <summary>Whether the open segment is old enough, or needed, so that it is closed by the next <see cref="Sweep"/>.</summary>
+    public bool IsDue =>
+        _piece is not null
+        && (time.GetElapsedTime(_begunAt) >= options.Interval || ArchivedIndex.Value < Interlocked.Read(ref _requestedIndex));
 
     /// <summary>The last confirmed end of the log. It is stored once the archive reaches it. Thread safe.</summary>
     public LogEnd? ConfirmedEnd
@@ -115,6 +118,9 @@ internal sealed class LogArchiver(
             }
         }
     }
+
+    /// <summary>Makes segments due at once until an entry is archived. Thread safe.</summary>
+    public void Request(LogIndex index) => Interlocked.Exchange(ref _requestedIndex, index.Value);
 
     public void Dispose() => _piece?.Dispose();
 

@@ -28,6 +28,9 @@ internal readonly partial record struct PointInTimeTarget
     /// <summary>Where the log of a running cluster ends now, which its archive shows only later; null if unknown.</summary>
     internal LogEnd? CurrentEnd { get; init; }
 
+    /// <summary>The clock that shows whether an entry's time is in the future; null for the machine's.</summary>
+    internal TimeProvider? Time { get; init; }
+
     /// <summary>The timeline to follow, which must contain the backup; null for the backup's own.</summary>
     internal Timeline? Timeline { get; init; }
 

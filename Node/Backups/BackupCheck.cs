@@ -1,16 +1,17 @@
 using System.Collections.Concurrent;
 using DistDb.Node.Archive;
 using DistDb.Node.Commands;
+using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
 using DistDb.Node.Encryption;
 using DistDb.Node.Platform;
-using Microsoft.Data.Sqlite;
 
 namespace DistDb.Node.Backups;
 
 /// <summary>
 /// Reads backups and the archive that follows them, without a cluster, and finds out what a restore could bring back. It verifies all
-/// checksums, and that the files fit together. It does not execute the archived entries. One object performs one check.
+/// checksums, and that the files fit together. It executes the archived entries only if <see cref="Replays"/> is set. One object performs
+/// one check.
 /// </summary>
 /// <param name="archives">The archives; empty to check only the backups.</param>
 /// <param name="keys">The keys for encrypted files, or null.</param>
@@ -25,6 +26,12 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
     private readonly Dictionary<Guid, List<string>> _inUse = [];
     private readonly List<string> _problems = [];
     private readonly SortedSet<string> _affected = new(StringComparer.Ordinal);
+
+    /// <summary>The extensions that the nodes load.</summary>
+    public SqliteExtensions Extensions { get; init; } = SqliteExtensions.None;
+
+    /// <summary>Whether to also restore all databases to the end of the archive, in the folder for temporary files.</summary>
+    public bool Replays { get; init; }
 
     /// <summary>Checks one backup, or all in a folder.</summary>
     /// <param name="from">A file or a folder, which may be in an object store.</param>
@@ -91,6 +98,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             }
         }
 
+        var replayed = Replays ? await ReplayAsync(from, timeline, cancellation) : null;
         return new(
             timelines,
             [.. _problems.Distinct()],
@@ -98,9 +106,50 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             backups.Count,
             segmentCount,
             branches,
-            [.. _inUse.Values.SelectMany(objects => objects)]
+            [.. _inUse.Values.SelectMany(objects => objects)],
+            replayed
         );
     }
+
+    /// <summary>Does what <c>--restore-from</c> does before it loads the files. Null if that fails as a whole.</summary>
+    private async Task<ReplayedBackup?> ReplayAsync(string from, string? timeline, CancellationToken cancellation)
+    {
+        var folder = Directory.CreateDirectory(Path.Combine(workFolder, "replay")).FullName;
+        try
+        {
+            var selector = new TimelineSelector(timeline, own: null, archives, keys, folder);
+            var source = await selector.FindBackupAsync(from, PointInTimeTarget.Last, cancellation);
+            var backup = await source.ExtractAsync(folder, only: null, withTokens: true, keys, cancellation);
+            var target = selector.Follow(backup.Point, PointInTimeTarget.Last, cancellation);
+            var report =
+                archives.Count == 0
+                    ? backup.ReportUnchanged()
+                    : backup.RollForward(archives, target, Extensions, keys, progress: null, cancellation);
+            var (failures, count) = (report.Failures.ToList(), 0);
+            foreach (var path in Directory.GetFiles(folder, "*" + DatabaseFile.Extension).Order(StringComparer.Ordinal))
+            {
+                var refusal = FindRefusal(path, cancellation);
+                failures.AddRange(refusal is null ? [] : [(Path.GetFileNameWithoutExtension(path), refusal)]);
+                count += refusal is null ? 1 : 0;
+            }
+
+            _problems.AddRange(failures.Select(failure => $"{failure.Database}: {failure.Reason}"));
+            _affected.UnionWith(failures.Select(failure => failure.Database));
+            return new(count, report.Point.Index);
+        }
+        catch (Exception e) when (e is PointInTimeException or InvalidDataException)
+        {
+            _problems.Add($"The replay has failed. {e.Message}");
+            return null;
+        }
+    }
+
+    /// <summary>Why a restore would refuse the backup of a database; or null. This changes the file.</summary>
+    private string? FindRefusal(string path, CancellationToken cancellation) =>
+        ImportedFile.Prepare(path, foreignKeys: false, Extensions, warnings: [], cancellation) is { } refusal
+            ? $"A restore would refuse the file. {refusal.Detail}"
+                + (Extensions == SqliteExtensions.None ? " If the nodes have extensions, repeat the check with --extensions." : "")
+            : null;
 
     private static List<StoredTimeline> Select(List<StoredTimeline> stored, string? timeline, string from) =>
         timeline is null ? stored
@@ -126,7 +175,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             path = EncryptedFile.Decrypt(path, Path.Combine(folder, "decrypted"), keys, cancellation);
             var (backup, damaged) =
                 BackupList.Read(path) is { } list ? await ReadListAsync(source, list, folder, report, cancellation)
-                : DatabaseFile.HasSignature(path) ? ReadDatabase(path)
+                : DatabaseFile.HasSignature(path) ? ReadDatabase(path, folder, cancellation)
                 : await ReadTarAsync(source, path, folder, cancellation);
             if (damaged.Count > 0 && !await source.ExistsAsync(cancellation))
             {
@@ -211,7 +260,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             damaged.TryAdd(failed.Name, $"It was not backed up: {failed.Gap!.Reason}");
         }
 
-        return (CheckedBackup.Of(list.Point, starts), damaged);
+        return (CheckedBackup.Of(list.Point, starts) with { HasArchive = list.HasArchive }, damaged);
 
         async Task<bool> IsIntactAsync(BackupObject stored, CancellationToken token) =>
             (
@@ -247,27 +296,24 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
         return (CheckedBackup.Of(point, damaged.ToDictionary(one => one.Key, _ => (long?)null)), damaged);
     }
 
-    /// <summary>The backup of one database has no checksum of its own, so only SQLite's integrity check can find damage in it.</summary>
-    private static (CheckedBackup, Dictionary<string, string>) ReadDatabase(string path)
+    /// <summary>The backup of one database has no checksum of its own. So a copy of it goes through the checks of a restore.</summary>
+    private (CheckedBackup, Dictionary<string, string>) ReadDatabase(string path, string folder, CancellationToken cancellation)
     {
         var point = BackupFile.Describe(path) ?? throw new InvalidDataException("It is damaged, or was not written by DistDb.");
-        string? damage;
-        try
+        var copy = Path.Combine(folder, "copy");
+        using (
+            FileStream from = File.OpenRead(path),
+                to = File.OpenWrite(copy)
+        )
         {
-            using var connection = PlainSqlite.Open(path, SqliteOpenMode.ReadOnly);
-            PlainSqlite.DeclareMissingFunctions(connection);
-            damage = PlainSqlite
-                .Read(connection, $"PRAGMA quick_check({IntegrityReport.LinesMax})", row => row.GetString(0))
-                .FirstOrDefault(line => line != "ok" && !IntegrityReport.IsAboutRules(line));
-        }
-        catch (SqliteException e)
-        {
-            damage = e.Message;
+            // Not File.Copy, which would keep a backup's read-only permissions.
+            from.CopyTo(to);
         }
 
+        var damage = FindRefusal(copy, cancellation);
         return damage is null
             ? (CheckedBackup.Of(point, []), [])
-            : (CheckedBackup.Of(point, new() { [point.Database] = null }), new() { [point.Database] = $"The file is damaged: {damage}" });
+            : (CheckedBackup.Of(point, new() { [point.Database] = null }), new() { [point.Database] = damage });
     }
 
     /// <summary>
@@ -288,6 +334,14 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             // backups.
             var mayHaveGap = backup.Timeline != log.Head.Timeline.ShortId && next != long.MaxValue;
             var (last, timeMs) = Follow(log, point.Index, point.LastWrite, next - 1, mayHaveGap, cancellation);
+            if (archives.Count > 0 && !mayHaveGap && log.EndOfGapAfter(new(last)) is null && IsUnarchived(last + 1, next))
+            {
+                _problems.Add(
+                    $"The archive of the timeline {log.Head.Timeline} has ended, and later backups were made without --archive. "
+                        + "No point between those backups can be restored. Start the nodes with --archive."
+                );
+            }
+
             var idleMs = log.Ends.Where(end => end.Index <= last).Select(end => end.TimeMs).Append(Math.Max(timeMs, point.TimeMs)).Max();
             var reached = backup
                 .Starts.Values.OfType<long>()
@@ -321,6 +375,9 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
         }
 
         return ranges;
+
+        // The archive of a running cluster also ends before the newest backups, but only until its next segment is closed.
+        bool IsUnarchived(long first, long next) => first < next && backups.Exists(one => one.Index == next && one.HasArchive == false);
     }
 
     /// <summary>Reads the archive after an entry, and returns the last entry that it reaches, with the latest time so far.</summary>
@@ -367,6 +424,9 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
     {
         /// <inheritdoc cref="BackupName.CompleteAtMs"/>
         public long ChosenFromMs { get; init; }
+
+        /// <inheritdoc cref="BackupList.HasArchive"/>
+        public bool? HasArchive { get; init; }
 
         public long OldestIndex => Starts.Values.Append(Index).Min()!.Value;
 

@@ -9,6 +9,7 @@ namespace DistDb.Node.Backups;
 /// <param name="SegmentCount">The number of archive files that were read.</param>
 /// <param name="Branches">The timelines among which <c>--restore-from</c> would have to choose; empty if a single file was checked.</param>
 /// <param name="DamagedInUse">The damaged objects that the next backup would share, unless it reads them back or they are deleted.</param>
+/// <param name="Replayed">The result of the trial restore; null if there was none, or it failed as a whole.</param>
 internal sealed record BackupCheckReport(
     IReadOnlyList<CheckedTimeline> Timelines,
     IReadOnlyList<string> Problems,
@@ -16,8 +17,14 @@ internal sealed record BackupCheckReport(
     int BackupCount,
     int SegmentCount,
     IReadOnlyList<string> Branches,
-    IReadOnlyList<string> DamagedInUse
+    IReadOnlyList<string> DamagedInUse,
+    ReplayedBackup? Replayed
 );
+
+/// <summary>The result of a trial restore.</summary>
+/// <param name="DatabaseCount">The number of databases that were restored.</param>
+/// <param name="Index">The last entry that they contain.</param>
+internal sealed record ReplayedBackup(int DatabaseCount, long Index);
 
 /// <summary>What can be restored on one timeline.</summary>
 /// <param name="Id">Its short id, for <c>--timeline</c>.</param>

@@ -15,7 +15,7 @@ internal static class BackupReader
     /// <param name="folder">An existing folder for the files; null to only check them.</param>
     /// <param name="includes">Selects the databases by their names, and the tokens by <see cref="TokenFile.Name"/>.</param>
     /// <param name="damaged">Receives each selected file with a wrong checksum, and the reason. It is not saved, and the others are.
-    /// If this is null, such a file fails the whole call.</param>
+    /// If this is null, such a file fails the whole call. It also receives the databases that a partial archive lacks.</param>
     /// <returns>The names of all databases in the archive.</returns>
     /// <exception cref="InvalidDataException">The file is damaged, or not a backup archive.</exception>
     /// <exception cref="IOException">A file cannot be read or written.</exception>
@@ -30,7 +30,12 @@ internal static class BackupReader
         await using var reader = new TarReader(File.OpenRead(path));
         try
         {
-            var sums = await ReadListAsync(reader, cancellation);
+            var (sums, gaps) = await ReadListAsync(reader, cancellation);
+            foreach (var gap in gaps.Where(includes))
+            {
+                damaged?.Invoke(gap, "It was not backed up, because the node had no good file of it. Use another backup for it.");
+            }
+
             var missing = sums.Keys.Where(includes).ToHashSet();
             while (missing.Count > 0)
             {
@@ -66,9 +71,12 @@ internal static class BackupReader
         }
     }
 
-    private static async Task<Dictionary<string, byte[]>> ReadListAsync(TarReader reader, CancellationToken cancellation)
+    private static async Task<(Dictionary<string, byte[]> Sums, string[] Gaps)> ReadListAsync(
+        TarReader reader,
+        CancellationToken cancellation
+    )
     {
-        if (await reader.GetNextEntryAsync(copyData: false, cancellation) is not { Name: ListName, DataStream: { } list })
+        if (await reader.GetNextEntryAsync(copyData: false, cancellation) is not { Name: ListName, DataStream: { } list } first)
         {
             throw new InvalidDataException($"its first entry is not {ListName}.");
         }
@@ -80,7 +88,11 @@ internal static class BackupReader
             sums.Add(NameOf(line[66..]), Convert.FromHexString(line[..64]));
         }
 
-        return sums.Keys.Any(name => name != TokenFile.Name) ? sums : throw new InvalidDataException("it has no database.");
+        var comment = (first as PaxTarEntry)?.ExtendedAttributes.GetValueOrDefault(BackupWriter.GapsAttribute) ?? "";
+        var gaps = comment.StartsWith(BackupWriter.GapsPrefix, StringComparison.Ordinal)
+            ? comment[BackupWriter.GapsPrefix.Length..].Split(' ')
+            : [];
+        return sums.Keys.Any(name => name != TokenFile.Name) ? (sums, gaps) : throw new InvalidDataException("it has no database.");
     }
 
     /// <summary>Saves an entry if its checksum is right.</summary>

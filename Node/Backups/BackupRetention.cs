@@ -39,6 +39,24 @@ internal static class BackupRetention
         return [.. owned, .. BackupName.Select(backups, [new(timeline, long.MaxValue)])];
     }
 
+    /// <summary>
+    /// The backups to delete after a new one. If all clocks are ahead, every backup looks too old. So one pass deletes at most a tenth of
+    /// them for their age, or two, and never the last one before the new backup.
+    /// </summary>
+    /// <param name="owned">The result of <see cref="FindOwned"/>.</param>
+    /// <param name="isNeeded">Selects the backups that must stay, because a newer one lacks a database.</param>
+    public static List<BackupName> FindExpired(
+        List<BackupName> owned,
+        BackupScheduleOptions options,
+        DateTimeOffset now,
+        Func<BackupName, bool> isNeeded
+    )
+    {
+        var surplus = Math.Max(0, owned.Count - options.KeptCount);
+        var tooOld = owned.Skip(surplus).SkipLast(2).Where(backup => now - backup.MadeAt > options.KeptAge && !isNeeded(backup));
+        return [.. owned.Take(surplus).Where(backup => !isNeeded(backup)), .. tooOld.Take(Math.Max(2, owned.Count / 10))];
+    }
+
     /// <summary>The other timelines that have recently stored a backup in the target, at a time when this one existed.</summary>
     /// <param name="backups">All backups in the target.</param>
     /// <param name="startedAt">When this node was started.</param>

@@ -18,6 +18,7 @@ namespace DistDb.Node.Backups;
 /// <param name="isReady">Whether the node is ready, so that its data is worth a backup.</param>
 /// <param name="pin">Takes a snapshot of all databases, like <see cref="DatabaseBackups.PinAsync"/>.</param>
 /// <param name="workFolder">A folder for temporary files; created if necessary.</param>
+/// <param name="time">The time of day must be the cluster's agreed time, because it decides which backups are deleted.</param>
 /// <param name="logger">Logs backups and failures.</param>
 internal sealed partial class BackupSchedule(
     BackupScheduleOptions options,
@@ -49,6 +50,7 @@ internal sealed partial class BackupSchedule(
     private readonly ILogger _logger = logger;
     private readonly DateTimeOffset _startedAt = time.GetUtcNow();
     private BackupName? _newest;
+    private BackupName? _oldest;
     private volatile FailureStatus? _lastFailure;
     private long _nextAtMs;
 
@@ -70,6 +72,9 @@ internal sealed partial class BackupSchedule(
     // The timeline at the last look at the target, and whether its newest backup could be compared with the log.
     private (Guid Timeline, bool IsCompared) _looked;
 
+    /// <summary>Remembers that the target has had backups; null to accept an empty target.</summary>
+    public LocationMemory? Memory { get; init; }
+
     /// <summary>Whether the cluster waits for its first data, without which no backup is made.</summary>
     public Func<bool> AwaitsRestore { get; init; } = () => false;
 
@@ -89,6 +94,9 @@ internal sealed partial class BackupSchedule(
     /// The time of the timeline's newest backup in the target, as far as this node knows; null if there is none.
     /// </summary>
     public DateTimeOffset? NewestAt => Volatile.Read(ref _newest)?.MadeAt;
+
+    /// <summary>The time of the oldest backup in the target at the last look, of any timeline; null if there was none.</summary>
+    public DateTimeOffset? OldestAt => Volatile.Read(ref _oldest)?.MadeAt;
 
     /// <summary>The settings.</summary>
     public BackupScheduleOptions Options => options;
@@ -197,6 +205,12 @@ internal sealed partial class BackupSchedule(
     {
         try
         {
+            if (Memory?.HadFiles == true)
+            {
+                // First, because preparing would create the directory of a share that is not mounted.
+                await ListAsync(cancellationToken);
+            }
+
             await target.PrepareAsync(cancellationToken);
             while (timelines.Current is null)
             {
@@ -212,10 +226,27 @@ internal sealed partial class BackupSchedule(
         }
     }
 
+    /// <exception cref="IOException">The target fails, or all of its backups have disappeared.</exception>
+    private async Task<IReadOnlyList<BackupName>> ListAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var backups = await target.ListAsync(cancellationToken);
+            Memory?.Observe(hasFiles: backups.Count > 0);
+            Volatile.Write(ref _oldest, backups.MinBy(backup => backup.MadeAt));
+            return backups;
+        }
+        catch (DirectoryNotFoundException)
+        {
+            Memory?.Observe(hasFiles: false);
+            throw;
+        }
+    }
+
     /// <summary>Looks at the target, and returns the time from which the interval counts; null if the timeline has no backup.</summary>
     private async Task<DateTimeOffset?> FindNewestAsync(CancellationToken cancellationToken)
     {
-        var backups = await target.ListAsync(cancellationToken);
+        var backups = await ListAsync(cancellationToken);
         var timeline = timelines.Current ?? throw new IOException("This node is still replaying its log");
         var own = backups.Where(backup => backup.IsOf(timeline)).ToList();
         Volatile.Write(ref _newest, own.MaxBy(b => b.MadeAt));
@@ -465,12 +496,9 @@ internal sealed partial class BackupSchedule(
     {
         try
         {
-            // The newest backup is never too old. If this node was paused since it got the lock, deleting is still safe: the others have
-            // already deleted the same backups.
-            var backups = BackupRetention.FindOwned(await target.ListAsync(cancellationToken), timeline, options, time.GetUtcNow());
-            var oldest = options.KeptAge is { } age ? time.GetUtcNow() - age : DateTimeOffset.MinValue;
-            var expired = backups.SkipLast(1).Where((b, i) => i < backups.Count - options.KeptCount || b.MadeAt < oldest).ToList();
-            expired.RemoveAll(b => needed.Contains($"{b}"));
+            // If this node was paused since it got the lock, deleting is still safe: the others have already deleted the same backups.
+            var backups = BackupRetention.FindOwned(await ListAsync(cancellationToken), timeline, options, time.GetUtcNow());
+            var expired = BackupRetention.FindExpired(backups, options, time.GetUtcNow(), b => needed.Contains($"{b}"));
             await target.DeleteAsync(expired.Select(b => $"{b}"), cancellationToken);
             var neededAfter = await store.PruneAsync(timeline.ShortId, cancellationToken);
             if (PruneArchive is not null && backups.Count > 1)

@@ -27,6 +27,9 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
     /// <summary>Whether a node is a member of the cluster, as far as this one knows.</summary>
     public Func<int, bool> IsMember { get; init; } = _ => true;
 
+    /// <summary>Whether this node archives its log; null if that is unknown.</summary>
+    public bool? HasArchive { get; init; }
+
     /// <inheritdoc cref="BackupList.FetchAsync"/>
     public Task<BackupList> ReadAsync(BackupName name, bool isTrusted, CancellationToken cancellation) =>
         BackupList.FetchAsync(target, name, keys, isTrusted, workFolder, cancellation);
@@ -145,6 +148,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             var list = new BackupList(point, tokens, [.. snapshot.Databases.Select(database => listed[database.Name])], keys?.CurrentId)
             {
                 UploadIndex = snapshot.UploadIndex,
+                HasArchive = HasArchive,
                 CheckedAt = check.At,
                 Damaged = damaged is [] ? null : damaged,
             };

@@ -10,18 +10,27 @@ namespace DistDb.Node.Backups;
 
 /// <summary>
 /// Backups of several databases as of the same log entry, in one tar archive. It contains <c>SHA256SUMS</c>, in the format of <c>sha256sum
-/// --check</c>, followed by a file <c>&lt;database&gt;.db</c> for each database, and the <see cref="TokenFile"/>.
+/// --check</c>, followed by a file <c>&lt;database&gt;.db</c> for each database, and the <see cref="TokenFile"/>. The comment of
+/// the first entry names the databases that a partial archive lacks, because <c>tar</c> ignores a comment without a warning.
 /// </summary>
 internal sealed class BackupWriter
 {
+    /// <summary>The PAX attribute with the gaps, and the start of its value. The names follow, separated by spaces.</summary>
+    public const string GapsAttribute = "comment";
+
+    /// <inheritdoc cref="GapsAttribute"/>
+    public const string GapsPrefix = "DistDb could not back up: ";
+
     private readonly string _folder;
     private readonly string _sums;
+    private readonly IReadOnlyList<string> _gaps;
 
-    private BackupWriter(IReadOnlyList<BackupDescription> databases, string folder, string sums)
+    private BackupWriter(IReadOnlyList<BackupDescription> databases, string folder, string sums, IReadOnlyList<string> gaps)
     {
         Databases = databases;
         _folder = folder;
         _sums = sums;
+        _gaps = gaps;
     }
 
     /// <summary>The databases, sorted by name; at least <c>main</c>.</summary>
@@ -50,16 +59,18 @@ internal sealed class BackupWriter
     )
     {
         var (made, failure) = await backups.BackUpAsync(name: null, isStrong, folder, cancellationToken, gaps);
-        return failure is null ? (await OfAsync(made, folder, cancellationToken), null) : (null, failure);
+        return failure is null ? (await OfAsync(made, folder, cancellationToken, gaps), null) : (null, failure);
     }
 
     /// <summary>Creates an archive of existing backups.</summary>
     /// <param name="folder">The folder with their files, and the <see cref="TokenFile"/> if there is one.</param>
+    /// <param name="gaps">The databases that the archive should have, but lacks.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public static async Task<BackupWriter> OfAsync(
         IReadOnlyList<BackupDescription> backups,
         string folder,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        IReadOnlyList<string>? gaps = null
     )
     {
         var sums = new StringBuilder();
@@ -69,7 +80,7 @@ internal sealed class BackupWriter
             sums.Append(Convert.ToHexStringLower(hash)).Append("  ").Append(file).Append('\n');
         }
 
-        return new(backups, folder, sums.ToString());
+        return new(backups, folder, sums.ToString(), gaps ?? []);
     }
 
     /// <summary>The SHA-256 of a file.</summary>
@@ -88,7 +99,11 @@ internal sealed class BackupWriter
     {
         await using var tar = new TarWriter(stream, TarEntryFormat.Pax, leaveOpen: true);
         using var list = new MemoryStream(Encoding.ASCII.GetBytes(_sums));
-        await tar.WriteEntryAsync(new PaxTarEntry(TarEntryType.RegularFile, "SHA256SUMS") { DataStream = list }, cancellationToken);
+        Dictionary<string, string> attributes = _gaps.Count == 0 ? [] : new() { [GapsAttribute] = GapsPrefix + string.Join(' ', _gaps) };
+        await tar.WriteEntryAsync(
+            new PaxTarEntry(TarEntryType.RegularFile, "SHA256SUMS", attributes) { DataStream = list },
+            cancellationToken
+        );
         foreach (var file in FilesOf(Databases, _folder))
         {
             await tar.WriteEntryAsync(Path.Combine(_folder, file), file, cancellationToken);

@@ -14,6 +14,8 @@ namespace DistDb.Node.Backups;
 /// <summary>Reads this node's scheduled backups and log archive for clients, which cannot choose other locations. Thread safe.</summary>
 /// <param name="schedule">The node's scheduled backups; null for none.</param>
 /// <param name="archive">The node's log archive; null for none.</param>
+/// <param name="archiveAsync">Archives the log up to an entry at once.</param>
+/// <param name="findLongerHistory">Returns a node whose backups go back further, with its locations; or null.</param>
 /// <param name="reportDamage">Receives the names of objects that could not be used.</param>
 internal sealed class StoredBackups(
     BackupScheduleOptions? schedule,
@@ -24,6 +26,9 @@ internal sealed class StoredBackups(
     ReadBarrier barrier,
     NodeMonitor monitor,
     TimelineGuard timelines,
+    TimeProvider agreedTime,
+    Func<Raft.LogIndex, CancellationToken, Task> archiveAsync,
+    Func<(int Node, string Backups, string Archive)?> findLongerHistory,
     Action<IEnumerable<string>> reportDamage
 )
 {
@@ -100,6 +105,12 @@ internal sealed class StoredBackups(
         }
 
         var end = new LogEnd(own.Id, monitor.View.CommitIndex.Value, nowMs);
+        if (target is { } wanted)
+        {
+            // An undo usually follows its mistake by seconds, long before the archive's interval is over.
+            await archiveAsync(new(Math.Min(wanted.Index ?? end.Index, end.Index)), cancellation);
+        }
+
         try
         {
             var selector = new TimelineSelector(named, own, target is null ? [] : [archive!.Target], schedule.Keys, folder)
@@ -113,7 +124,10 @@ internal sealed class StoredBackups(
             reportDamage(extracted.DamagedObjects);
             extracted.RequireTokens();
             var report = target is { } point
-                ? await Task.Run(() => RollForward(extracted, selector, point with { CurrentEnd = end }, cancellation), cancellation)
+                ? await Task.Run(
+                    () => RollForward(extracted, selector, point with { CurrentEnd = end, Time = agreedTime }, cancellation),
+                    cancellation
+                )
                 : ReportUnchanged(extracted, selector);
             if (name is null && named is null && IsOfRival(report.Point, own, end))
             {
@@ -137,11 +151,20 @@ internal sealed class StoredBackups(
         catch (Exception e)
             when (e is IOException or UnauthorizedAccessException or InvalidDataException or PointInTimeException or StorageFailedException)
         {
-            return DiskFullException.Find(e) is { } refusal ? SqliteErrors.DiskFull(refusal) : Refuse(FailureCode.Conflict, e.Message);
+            // If each node has its own directory, a master that was replaced lacks the history that the others still have.
+            var advice =
+                e is PointInTimeException or FileNotFoundException && target is not null && findLongerHistory() is var (node, from, log)
+                    ? $" Node {node} has older backups than the master. On its machine, repeat distdb restore with: "
+                        + $"--from {from} --archive {log}"
+                    : "";
+            return DiskFullException.Find(e) is { } refusal
+                ? SqliteErrors.DiskFull(refusal)
+                : Refuse(FailureCode.Conflict, e.Message, advice);
         }
     }
 
-    private static Failure Refuse(FailureCode code, string reason) => new(code, $"{reason.TrimEnd('.')}. Nothing was restored.");
+    private static Failure Refuse(FailureCode code, string reason, string advice = "") =>
+        new(code, $"{reason.TrimEnd('.')}. Nothing was restored.{advice}");
 
     private static PointInTimeReport ReportUnchanged(ExtractedBackup backup, TimelineSelector selector)
     {

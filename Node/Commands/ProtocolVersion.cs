@@ -47,6 +47,9 @@ internal static class ProtocolVersion
     /// <summary>Gate: an entry can contain a <see cref="ChangePurge"/>.</summary>
     public const int ChangePurges = Release06;
 
+    /// <summary>Gate: a <see cref="ChangePurge"/> also deletes the expired results of writes with an idempotency key.</summary>
+    public const int ResultPurges = Release07;
+
     /// <summary>Gate: the master adds the checksums to a file before it stages that file for a restore or import.</summary>
     public const int PageChecksums = Release07;
 }

@@ -24,7 +24,19 @@ internal sealed record StoreFeatures(bool HasConditionalWrites)
         }
 
         var hasConditions = !await OverwritesAsync(null) && !await OverwritesAsync("\"0\"");
-        await store.DeleteAsync(name, cancellationToken);
+        try
+        {
+            await store.DeleteAsync(name, cancellationToken);
+        }
+        catch (ObjectStoreException e) when (!e.IsTransient)
+        {
+            throw new ObjectStoreException(
+                $"{e.Message.TrimEnd('.')}. The credentials can write objects, but cannot delete them, so old backups could never expire. "
+                    + "Add the permission s3:DeleteObject",
+                inner: e
+            );
+        }
+
         return new(hasConditions);
 
         // Both conditions are false.

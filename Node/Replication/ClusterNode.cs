@@ -56,6 +56,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     )
     {
         instruments ??= new();
+        Folder = folder;
         var (runtime, time) = (_runtime = options.Runtime, options.Runtime.Time);
         var replica = _replica = new(folder, cluster, options, databaseOptions, transport, instruments, logger);
         _loops = new(replica, options.TransferTimeout, runtime, lifetime, logger);
@@ -119,7 +120,16 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _protocol = new(raft, applied, Writes, replica.Directory, time, logger);
         _masterRole = new(Id, options.Maintenance, raft, applied, Writes, logger);
         _statistics = new(options.Maintenance, options.RequestTimeout, databases, Position, Reads, Writes, time, logger);
-        _changeExpiry = new(options.Writes.ChangesAgeMax, options.RequestTimeout, databases, Changes, Writes, runtime, logger);
+        _changeExpiry = new(
+            options.Writes.ChangesAgeMax,
+            options.RequestTimeout,
+            databases,
+            Changes,
+            Writes,
+            replica.Clock,
+            runtime,
+            logger
+        );
 
         // Whole databases
         TransferFolder = new(folder, logger);
@@ -195,6 +205,11 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     public RequestTimeouts Timeouts => _replica.Timeouts;
 
+    public NodeFolder Folder { get; }
+
+    /// <inheritdoc cref="Replication.Writes.AgreedTime"/>
+    public TimeProvider AgreedTime => new AgreedTime(_replica.Clock);
+
     public LocalDatabases Databases { get; }
 
     public ReplicaPosition Position => _replica.Position;
@@ -250,6 +265,10 @@ internal sealed class ClusterNode : IHostedService, IDisposable
 
     /// <inheritdoc cref="NodeState.HasFailed"/>
     public bool HasFailed => _replica.State.HasFailed;
+
+    /// <inheritdoc cref="LogArchiving.ArchiveAsync"/>
+    public Task ArchiveAsync(LogIndex index, CancellationToken cancellationToken) =>
+        _replica.Archiver?.ArchiveAsync(index, cancellationToken) ?? Task.CompletedTask;
 
     /// <inheritdoc cref="NodeState.BeginDrain"/>
     public void BeginDrain() => _replica.State.BeginDrain();

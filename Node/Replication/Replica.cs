@@ -132,9 +132,10 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 runtime
             );
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
-            Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, runtime, logger);
+            Clock = new(Id, Directory, transport, time);
+            Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, Clock, runtime, logger);
             Archiver = options.Log.Archive is { } archive
-                ? new(Id, archive, Log, Databases, FindArchivable, Timelines, runtime, logger)
+                ? new(folder, archive, Log, Databases, FindArchivable, Timelines, runtime, logger)
                 : null;
 
             // The archive waits neither for deferred entries, nor for a database that a bug has stopped.
@@ -213,7 +214,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Repair.Withdrawn += _sender.Discard;
 
             // The leader's writes
-            var clock = Clock = new(Id, Directory, transport, time);
+            var clock = Clock;
             _retention = new(options.Log, Log, Raft, Databases, Holdings, Requests, Archiver, time, logger);
             var stopped = new CancellationTokenSource();
             CommitGroups = new(options.Transactions, Timeouts, Locks, instruments, runtime);

@@ -48,6 +48,12 @@ internal sealed class NodeFolder
     /// <summary>The offline writes that are not committed yet. Repairs and <c>--rebuild</c> leave it in place.</summary>
     public string OutboxPath => System.IO.Path.Combine(Path, "outbox.db");
 
+    /// <summary>Names the location of the scheduled backups, once it has had one.</summary>
+    public string UsedBackupsPath => System.IO.Path.Combine(Path, "used-backups");
+
+    /// <summary>Names the directory of the log archive, once it has had a file.</summary>
+    public string UsedArchivePath => System.IO.Path.Combine(Path, "used-archive");
+
     /// <summary>Snapshots that are being sent or received.</summary>
     public string SnapshotPath => System.IO.Path.Combine(Path, "snapshots");
 

@@ -52,6 +52,15 @@ internal sealed class CertificateTrust
         return chain.Build(certificate) ? null : Explain(chain);
     }
 
+    /// <summary>When the first certificate of a chain expires, as far as its issuers are known; in UTC.</summary>
+    internal DateTimeOffset FindExpiry(X509Certificate2 certificate, X509Certificate2Collection intermediates)
+    {
+        using var chain = new X509Chain { ChainPolicy = CertificatePolicy.Create(_roots) };
+        chain.ChainPolicy.ExtraStore.AddRange(intermediates);
+        _ = chain.Build(certificate);
+        return chain.ChainElements.Select(element => element.Certificate).Append(certificate).Min(one => one.NotAfter).ToUniversalTime();
+    }
+
     private string Explain(X509Certificate2? certificate, X509Chain? chain, SslPolicyErrors errors, string host)
     {
         if (certificate is null || chain is null)

@@ -36,6 +36,9 @@ internal sealed class TlsMaterial
     /// <summary>The node's certificate; null if it uses http.</summary>
     public X509Certificate2? Certificate { get; }
 
+    /// <summary>When the certificate or one of its issuers expires, after which new connections fail; null for http.</summary>
+    public DateTimeOffset? ExpiresAt { get; private init; }
+
     /// <summary>The options for incoming TLS connections; null if the node uses http.</summary>
     public SslServerAuthenticationOptions? ServerOptions { get; }
 
@@ -84,6 +87,9 @@ internal sealed class TlsMaterial
             );
         return fault is null
             ? new(files, texts, host, trust, certificate, CreateServerOptions(certificate, intermediates))
+            {
+                ExpiresAt = trust.FindExpiry(certificate, intermediates),
+            }
             : throw new InvalidDataException($"The certificate in {files.Certificate} cannot be used: it {fault}.");
     }
 

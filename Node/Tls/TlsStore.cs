@@ -69,10 +69,10 @@ internal sealed partial class TlsStore : BackgroundService
     /// <summary>Logs a warning once a day if the certificate expires soon.</summary>
     internal void WarnIfExpiring(DateTimeOffset now)
     {
-        if (_current.Certificate is { } certificate && certificate.NotAfter - now < _warnBefore && now - _warnedAt >= TimeSpan.FromDays(1))
+        if (_current.ExpiresAt is { } end && end - now < _warnBefore && now - _warnedAt >= TimeSpan.FromDays(1))
         {
             _warnedAt = now;
-            LogEnd(_current.Files.Certificate!, certificate.NotAfter.ToUniversalTime());
+            LogEnd(_current.Files.Certificate!, end.UtcDateTime);
         }
     }
 

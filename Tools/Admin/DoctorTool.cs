@@ -56,7 +56,8 @@ internal static class DoctorTool
                 check.Ok ? ("ok", Color.Green)
                 : check.IsWarning ? ("warning", Color.Yellow)
                 : ("PROBLEM", Color.Red);
-            console.Line($"{state, -7} {check.Name, -16} {check.Detail} {check.Advice}".TrimEnd(), new(color));
+            var help = check.Ok ? "" : $" {check.Advice} See {check.Runbook}";
+            console.Line($"{state, -7} {check.Name, -16} {check.Detail}{help}", new(color));
         }
     }
 }

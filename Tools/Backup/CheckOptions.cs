@@ -34,7 +34,14 @@ internal sealed class CheckOptions
 
     private readonly TimelineOption _timeline = new("With --check: verify only this timeline [default: all]");
 
-    public IEnumerable<Option> All => [_check, _from, _archives, _timeline];
+    private readonly Option<bool> _replay = new("--replay")
+    {
+        Description = "With --check: also restore all databases to the end of the archive, in a temporary directory",
+    };
+
+    private readonly ExtensionsOption _extensions = new("With --check");
+
+    public IEnumerable<Option> All => [_check, _from, _archives, _timeline, _replay, _extensions];
 
     /// <summary>Whether the command line asks for a check.</summary>
     /// <exception cref="ToolException">It has an option of the check, but not <c>--check</c>.</exception>
@@ -61,6 +68,7 @@ internal sealed class CheckOptions
         PrivateFiles.RestrictNewFiles();
         SqliteLibrary.Initialize();
         using var folder = new TemporaryFolder();
+        var (extensions, replays) = (_extensions.Read(parsed), parsed.GetValue(_replay));
         BackupCheckReport report;
         try
         {
@@ -68,7 +76,13 @@ internal sealed class CheckOptions
                 console.Error,
                 "Checking",
                 progress =>
-                    Task.Run(() => new BackupCheck(archives, keys, folder.FullName, progress).RunAsync(from, timeline, cancellation)),
+                    Task.Run(() =>
+                        new BackupCheck(archives, keys, folder.FullName, progress) { Extensions = extensions, Replays = replays }.RunAsync(
+                            from,
+                            timeline,
+                            cancellation
+                        )
+                    ),
                 isBytes: false
             );
         }
@@ -122,6 +136,11 @@ internal sealed class CheckOptions
         else if (report.Branches is [var only] && report.Timelines.Count > 1)
         {
             yield return $"--restore-from would restore the timeline {only}.";
+        }
+
+        if (report.Replayed is { } replayed)
+        {
+            yield return $"A trial restore has brought back {Count(replayed.DatabaseCount, "database")}, up to entry {replayed.Index}.";
         }
 
         foreach (var problem in report.Problems)

@@ -211,7 +211,7 @@ internal static class InitTool
             2. Start the nodes. On each machine:
                  systemctl enable --now distdb
             3. Test a restore, and check the cluster. On one machine, in {ProductionFiles.SettingsFolder}:
-                 distdb restore rehearsal --source main --from {files.BackupTarget}
+                 distdb backup --check --replay --from {files.BackupTarget} --archive {files.BackupTarget}/log
                  distdb doctor
             4. Keep {folder} in a safe place, away from the nodes and their backups. Backups cannot be read without its backup.key.
                Its ca.key renews the certificates, which expire in {ProductionFiles.CertificateLifetime.Days} days.{warning}

@@ -13,13 +13,35 @@ namespace DistDb.Node.Api.Status;
 /// <param name="Advice">What to do; null if there is no problem.</param>
 internal sealed record Diagnosis(string Name, bool Ok, string Detail, string? Advice)
 {
+    /// <summary>The definition of the problem; null if there is none.</summary>
+    internal ProblemDefinition? Definition { get; private init; }
+
     /// <summary>Whether the problem is only a risk, which the operator may have accepted. The cluster works.</summary>
-    public bool IsWarning { get; init; }
+    public bool IsWarning => Definition?.Severity == Status.Severity.Warning;
+
+    /// <inheritdoc cref="ProblemDefinition.Code"/>
+    public string? Code => Definition?.Code;
+
+    /// <inheritdoc cref="ProblemDefinition.SeverityName"/>
+    public string? Severity => Definition?.SeverityName;
+
+    /// <summary>A headline for the problem.</summary>
+    public string? Title => Definition?.Title;
+
+    /// <inheritdoc cref="ProblemDefinition.Runbook"/>
+    public string? Runbook => Definition?.Runbook;
+
+    /// <summary>Reports a problem.</summary>
+    public static Diagnosis Of(ProblemKind problem, string detail, string advice)
+    {
+        var definition = ProblemDefinition.Of(problem);
+        return new(definition.Check, Ok: false, detail, advice) { Definition = definition };
+    }
 }
 
 /// <summary>
-/// Checks the status of a cluster, for <c>distdb doctor</c> and the console. The limits are so wide that a healthy cluster on a laptop has
-/// no problems.
+/// Checks the status of a cluster, for <c>distdb doctor</c>, the console and the metrics. The limits are so wide that a healthy cluster
+/// on a laptop has no problems.
 /// </summary>
 internal static class ClusterDiagnosis
 {
@@ -45,6 +67,9 @@ internal static class ClusterDiagnosis
     /// <summary>More than the age of a node's last report.</summary>
     private static readonly TimeSpan _clockSkewMax = TimeSpan.FromSeconds(5);
 
+    /// <summary>The log's time recovers from a smaller error by itself, within about as long.</summary>
+    private const double LogAheadSecondsMax = 60;
+
     /// <summary>Enough time to replace a certificate or a token.</summary>
     private static readonly TimeSpan _validityMin = TimeSpan.FromDays(7);
 
@@ -53,24 +78,16 @@ internal static class ClusterDiagnosis
 
     public static IReadOnlyList<Diagnosis> Of(ClusterStatus status)
     {
-        var summary = ClusterSummary.Of(status);
         NodeStatus[] nodes = [.. status.Nodes.Where(n => n.Reachable).Select(n => n.Status).OfType<NodeStatus>().OrderBy(n => n.Id)];
         Diagnosis[] common =
         [
-            new(
-                "nodes",
-                summary.IsGood,
-                summary.Text,
-                summary.IsGood
-                    ? null
-                    : "Start nodes that are down. For one that is not ready, distdb health --url and its log have the reason."
-            ),
+            Nodes(status),
             Majority(status),
             Master(status),
             Writes(nodes),
             Moves(status),
             Check(
-                "lag",
+                ProblemKind.NodeBehind,
                 nodes,
                 n => DescribeLag(status, nodes, n),
                 "All nodes are up to date.",
@@ -78,8 +95,9 @@ internal static class ClusterDiagnosis
                     + "disk or network is too slow."
             ),
             Versions(nodes),
+            .. Unavailable(nodes),
             Check(
-                "data",
+                ProblemKind.ReplicasDiffer,
                 nodes,
                 DescribeData,
                 "No differences between the replicas are known.",
@@ -101,16 +119,10 @@ internal static class ClusterDiagnosis
         [
             .. common,
             // The reports of a node that is behind may be late, which would look like a slow clock.
-            Clocks([.. nodes.Where(n => DescribeLag(status, nodes, n) is null)]),
+            .. Either(Clocks([.. nodes.Where(n => DescribeLag(status, nodes, n) is null)]), LogTime(nodes)),
+            .. DiskSpace(nodes),
             Check(
-                "disk space",
-                nodes,
-                n => DescribeDisk(n.Machine, nodes.Max(any => any.Machine?.DatabaseBytes ?? 0)),
-                "All nodes have enough free space.",
-                "Delete rows, drop tables or databases, or add disk space. A node needs its reserve, and room for a copy of all databases."
-            ),
-            Check(
-                "write-ahead logs",
+                ProblemKind.WalLarge,
                 nodes,
                 n =>
                     n.Machine is { LargestWalBytes: > WalBytesMax and var bytes }
@@ -119,23 +131,9 @@ internal static class ClusterDiagnosis
                 "No write-ahead log is unusually large.",
                 "This is normal during a long write, read or backup. Otherwise, end other programs that have the node's files open."
             ),
+            .. DiskSpeed(nodes),
             Check(
-                "disk speed",
-                nodes,
-                n =>
-                    n.Machine switch
-                    {
-                        { IsDiskHanging: true } => "has a disk that hangs",
-                        { LogSyncMs: > LogSyncMsMax and var ms } => Text($"needs {ms:0} ms to sync its log"),
-                        _ => null,
-                    },
-                "All disks are fast enough.",
-                nodes.Any(n => n.Machine is { IsDiskHanging: true })
-                    ? "Check that disk and the kernel's log. The node continues by itself if the disk does; otherwise replace the disk."
-                    : "Writes wait for this. Use a local SSD, and no other programs that write much."
-            ),
-            Check(
-                "open files",
+                ProblemKind.OpenFiles,
                 nodes,
                 n =>
                     n.Machine is { OpenFiles: { } open, OpenFilesMax: { } max } && open > OpenFilesShareMax * max
@@ -144,44 +142,28 @@ internal static class ClusterDiagnosis
                 "No node is near its limit.",
                 "Raise the limit with ulimit -n, or LimitNOFILE= in the service."
             ),
+            .. Certificates(nodes),
             Check(
-                "certificates",
+                ProblemKind.NoTls,
                 nodes,
-                n =>
-                    n.Machine is { CertificateExpiresAt: { } end, Time: var now } && end - now < _validityMin
-                        ? Text($"has a certificate that expires at {end.UtcDateTime:u}")
-                        : null,
-                "No certificate expires within a week.",
-                "Replace the certificate and its key; no restart is required."
+                n => n.Machine is { IsOnNetwork: true, CertificateExpiresAt: null } ? "is on a network without TLS" : null,
+                "No node is on a network without TLS.",
+                "Tokens and data can be intercepted. Start the nodes with --cert, --key and --ca; see docs/security.md."
             ),
-            Warn(
-                Check(
-                    "encryption",
-                    nodes,
-                    n => n.Machine is { IsOnNetwork: true, CertificateExpiresAt: null } ? "is on a network without TLS" : null,
-                    "No node is on a network without TLS.",
-                    "Tokens and data can be intercepted. Start the nodes with --cert, --key and --ca; see docs/security.md."
-                )
-            ),
-            Warn(
-                Check(
-                    "secrets",
-                    nodes,
-                    n =>
-                        n.Machine?.ReadableSecrets is [_, ..] paths
-                            ? $"lets every user of its machine read {string.Join(", ", paths)}"
-                            : null,
-                    "No file with a secret is readable by all users.",
-                    "Run chmod o-rwx on these files. Change the secrets if others may have read them."
-                )
+            Check(
+                ProblemKind.SecretsReadable,
+                nodes,
+                n => n.Machine?.ReadableSecrets is [_, ..] paths ? $"lets every user of its machine read {string.Join(", ", paths)}" : null,
+                "No file with a secret is readable by all users.",
+                "Run chmod o-rwx on these files. Change the secrets if others may have read them."
             ),
             Tokens(nodes),
             Settings(nodes),
-            Backups(nodes),
+            .. Backups(nodes),
             .. BackupWarnings(nodes),
-            Archive(nodes),
+            .. Archive(nodes),
             Check(
-                "outbox",
+                ProblemKind.OutboxWaiting,
                 nodes,
                 n =>
                     n.Outbox is { } o ? $"has offline writes that are not committed: {o.Waiting} waiting, {o.Conflicts} in conflict" : null,
@@ -198,9 +180,8 @@ internal static class ClusterDiagnosis
         var moves = status.Nodes.Where(n => n.Reachable).Select(n => n.Status).MaxBy(n => n?.AppliedIndex)?.Moves ?? [];
         return moves.Count == 0
             ? new("moves", Ok: true, "No move of a database is unfinished.", null)
-            : new(
-                "moves",
-                Ok: false,
+            : Diagnosis.Of(
+                ProblemKind.MoveUnfinished,
                 string.Join(' ', moves.Take(NamedDatabasesMax).Select(Describe))
                     + (moves.Count > NamedDatabasesMax ? " There are more." : ""),
                 "Unless distdb move is still running, run it again, or with --cancel."
@@ -229,9 +210,8 @@ internal static class ClusterDiagnosis
         }
 
         var lost = string.Concat(empty.Select(n => $" Node {n.Id} has lost its log, and cannot vote."));
-        return new(
-            "majority",
-            Ok: false,
+        return Diagnosis.Of(
+            ProblemKind.NoMajority,
             $"Only {votingCount} of {voters.Count} voters are available, and writes need {needed}.{lost}",
             voters.Count - empty.Count >= needed
                     ? "Start the voters that are down. If they will never return, make a new cluster from a survivor with distdb recover."
@@ -243,24 +223,129 @@ internal static class ClusterDiagnosis
     private static Diagnosis Master(ClusterStatus status) =>
         status.Nodes.Count == 0 || status.Nodes.Any(n => n.Id == status.Master && n.Reachable)
             ? new("master", Ok: true, $"Node {status.Master} is the master.", null)
-            : new(
-                "master",
-                Ok: false,
+            : Diagnosis.Of(
+                ProblemKind.MasterDown,
                 $"Node {status.Master}, the master, is down. Restores fail, and so do schema changes if only the master accepts them.",
                 "Start it, or make another node the master with distdb promote <id>."
             );
 
-    /// <summary>Null if the disk has enough room. The warning comes while a copy of the databases still fits.</summary>
-    private static string? DescribeDisk(MachineStatus? machine, long databaseBytes) =>
-        machine switch
+    private static Diagnosis Nodes(ClusterStatus status)
+    {
+        var summary = ClusterSummary.Of(status);
+        var areAllServing = status.Leader is not null && status.Nodes.All(n => n.Reachable && n.Status?.Ready != false);
+        return summary.IsGood
+            ? new("nodes", Ok: true, summary.Text, null)
+            : Diagnosis.Of(
+                areAllServing && status.Nodes.Count > 0 ? ProblemKind.NodeRepairing : ProblemKind.NodeUnavailable,
+                summary.Text,
+                "Start nodes that are down. If a node is not ready, its log and distdb health --url tell you why."
+            );
+    }
+
+    /// <summary>The databases that all reachable nodes have to replace; usually none. Those under an alarm have their own result.</summary>
+    private static IEnumerable<Diagnosis> Unavailable(NodeStatus[] nodes)
+    {
+        var names = nodes
+            .SelectMany(n => n.Repair?.Databases ?? [])
+            .Except(nodes.SelectMany(n => n.Alarms ?? []).Select(alarm => alarm.Database))
+            .Where(name => nodes.All(n => n.Repair is { } repair && (repair.Databases is [] || repair.Databases.Contains(name))))
+            .Take(NamedDatabasesMax)
+            .ToList();
+        if (names.Count > 0)
         {
-            { IsDiskStalled: true, DiskFreeBytes: var free } => $"waits for room on its disk, which has {DiskRoom.Format(free ?? 0)} free",
-            { DiskFreeBytes: { } free } when free <= machine.DiskReserveBytes =>
-                $"has only {DiskRoom.Format(free)} free, and no room for writes that add data",
-            { DiskFreeBytes: { } free } when free < (DiskRoom.NearlyFullReserves * machine.DiskReserveBytes) + databaseBytes =>
-                $"has only {DiskRoom.Format(free)} free",
-            _ => null,
-        };
+            yield return Diagnosis.Of(
+                ProblemKind.DatabaseUnavailable,
+                $"No running node has a good file of {string.Join(", ", names.Select(name => $"\"{name}\""))}.",
+                "Start the nodes that are down, because one may have a good file. Otherwise, restore the database from a backup."
+            );
+        }
+    }
+
+    /// <summary>The first problem comes while a copy of the databases still fits.</summary>
+    private static Diagnosis[] DiskSpace(NodeStatus[] nodes)
+    {
+        const string Good = "All nodes have enough free space.";
+        const string Advice =
+            "Delete rows, drop tables or databases, or add disk space. A node needs its reserve, and room for a copy of all databases.";
+        var databaseBytes = nodes.Max(n => n.Machine?.DatabaseBytes ?? 0);
+        return Either(
+            Check(ProblemKind.DiskFull, nodes, DescribeFull, Good, Advice),
+            Check(ProblemKind.DiskLow, nodes, n => DescribeFull(n) is null ? DescribeLow(n.Machine) : null, Good, Advice)
+        );
+
+        static string? DescribeFull(NodeStatus node) =>
+            node.Machine switch
+            {
+                { IsDiskStalled: true, DiskFreeBytes: var free } =>
+                    $"waits for room on its disk, which has {DiskRoom.Format(free ?? 0)} free",
+                { DiskFreeBytes: { } free } when free <= node.Machine.DiskReserveBytes =>
+                    $"has only {DiskRoom.Format(free)} free, and no room for writes that add data",
+                _ => null,
+            };
+
+        string? DescribeLow(MachineStatus? machine) =>
+            machine is { DiskFreeBytes: { } free } && free < (DiskRoom.NearlyFullReserves * machine.DiskReserveBytes) + databaseBytes
+                ? $"has only {DiskRoom.Format(free)} free"
+                : null;
+    }
+
+    private static Diagnosis[] DiskSpeed(NodeStatus[] nodes) =>
+        Either(
+            Check(
+                ProblemKind.DiskSlow,
+                nodes,
+                n =>
+                    n.Machine is { IsDiskHanging: false, LogSyncMs: > LogSyncMsMax and var ms }
+                        ? Text($"needs {ms:0} ms to sync its log")
+                        : null,
+                "All disks are fast enough.",
+                "Writes wait for this. Use a local SSD, and no other programs that write much."
+            ),
+            Check(
+                ProblemKind.DiskHanging,
+                nodes,
+                n => n.Machine is { IsDiskHanging: true } ? "has a disk that hangs" : null,
+                good: "",
+                "Check that disk and the kernel's log. The node continues by itself if the disk does; otherwise replace the disk."
+            )
+        );
+
+    private static Diagnosis[] Certificates(NodeStatus[] nodes)
+    {
+        const string Advice = "Replace the certificate and its key, and the CA if that is what expires. No restart is required.";
+        return Either(
+            Check(
+                ProblemKind.CertificateExpiring,
+                nodes,
+                n =>
+                    n.Machine is { CertificateExpiresAt: { } end, Time: var now } && end > now && end - now < _validityMin
+                        ? Text($"has a certificate that expires at {end.UtcDateTime:u}")
+                        : null,
+                "No certificate expires within a week.",
+                Advice
+            ),
+            Check(
+                ProblemKind.CertificateExpired,
+                nodes,
+                n =>
+                    n.Machine is { CertificateExpiresAt: { } end, Time: var now } && end <= now
+                        ? Text($"has a certificate that expired at {end.UtcDateTime:u}, so new connections fail")
+                        : null,
+                good: "",
+                Advice
+            )
+        );
+    }
+
+    private static Diagnosis LogTime(NodeStatus[] nodes) =>
+        nodes.Min(n => n.Machine?.LogAheadS) is > LogAheadSecondsMax and var seconds
+            ? Diagnosis.Of(
+                ProblemKind.LogTimeAhead,
+                Text($"The log's time is {seconds:0} s ahead of the clocks. ")
+                    + "So CURRENT_TIMESTAMP is wrong, and you cannot restore to a recent time.",
+                "Correct the clocks if they are behind. Otherwise, wait that long, or start a new cluster from a new backup."
+            )
+            : new("clocks", Ok: true, "", null);
 
     private static Diagnosis Writes(NodeStatus[] nodes)
     {
@@ -271,9 +356,8 @@ internal static class ClusterDiagnosis
         }
 
         var others = blocked.Count > NamedDatabasesMax ? $" In total, {blocked.Count} databases are blocked." : "";
-        return new(
-            "writes",
-            Ok: false,
+        return Diagnosis.Of(
+            ProblemKind.WritesBlocked,
             string.Join(' ', blocked.Take(NamedDatabasesMax).Select(Describe)) + others,
             "Find the open transaction or long write on the Activity page or with distdb activity, and finish or cancel it."
         );
@@ -298,22 +382,17 @@ internal static class ClusterDiagnosis
         string[] versions = [.. nodes.Select(n => n.Versions.Distdb).Distinct().Order(StringComparer.Ordinal)];
         if (versions.Length == 1 && nodes.Select(n => n.Versions.UpgradeObstacle).OfType<string>().FirstOrDefault() is { } obstacle)
         {
-            return new(
-                "versions",
-                Ok: false,
+            return Diagnosis.Of(
+                ProblemKind.UpgradeIncomplete,
                 $"The upgrade to version {versions[0]} is not complete, because {obstacle}.",
                 "Do that when you no longer need a downgrade. Until then, some checks and features of this version are off."
-            )
-            {
-                IsWarning = true,
-            };
+            );
         }
 
         return versions.Length <= 1
             ? new("versions", Ok: true, $"All nodes have version {versions.FirstOrDefault()}.", null)
-            : new(
-                "versions",
-                Ok: false,
+            : Diagnosis.Of(
+                ProblemKind.VersionsDiffer,
                 $"The nodes have the versions {string.Join(" and ", versions)}.",
                 "Install the newest on all nodes."
             );
@@ -331,9 +410,8 @@ internal static class ClusterDiagnosis
         ).ToList();
         return differences.Count == 0
             ? new("settings", Ok: true, "The settings that must be equal are equal.", null)
-            : new(
-                "settings",
-                Ok: false,
+            : Diagnosis.Of(
+                ProblemKind.SettingsDiffer,
                 string.Join(' ', differences),
                 "Restart the nodes with the same values. If one had no backup key, its backups and archive files are not encrypted."
             );
@@ -345,9 +423,8 @@ internal static class ClusterDiagnosis
     {
         var clocks = nodes.Where(n => n.Machine is not null).OrderBy(n => n.Machine!.Time).ToList();
         return clocks is [var slow, .., var fast] && fast.Machine!.Time - slow.Machine!.Time is var skew && skew > _clockSkewMax
-            ? new(
-                "clocks",
-                Ok: false,
+            ? Diagnosis.Of(
+                ProblemKind.ClocksDiffer,
                 Text($"The clocks of nodes {slow.Id} and {fast.Id} differ by {skew.TotalSeconds:0} s."),
                 "Synchronize them with NTP."
             )
@@ -356,63 +433,74 @@ internal static class ClusterDiagnosis
 
     private static Diagnosis Tokens(NodeStatus[] nodes) =>
         nodes.Max(n => n.Machine?.ValidTokenCount) is >= TokenTable.CountMax / 10 * 9 and var count
-            ? new(
-                "tokens",
-                Ok: false,
+            ? Diagnosis.Of(
+                ProblemKind.TooManyTokens,
                 Text($"The cluster has {count} valid tokens, and refuses more than {TokenTable.CountMax}."),
                 "Revoke those that distdb token list shows as unused, and let new ones expire."
             )
         : nodes.Select(n => n.Machine).Where(m => m?.TokenExpiresAt - m?.Time < _validityMin).Min(m => m!.TokenExpiresAt) is { } end
-            ? Warn(
-                new(
-                    "tokens",
-                    Ok: false,
-                    Text($"A token expires at {end.UtcDateTime:u}."),
-                    "Find it with distdb token list, and give its clients a new one."
-                )
+            ? Diagnosis.Of(
+                ProblemKind.TokenExpiring,
+                Text($"A token expires at {end.UtcDateTime:u}."),
+                "Find it with distdb token list, and give its clients a new one."
             )
         : new("tokens", Ok: true, "No token expires within a week.", null);
 
     /// <summary>A cluster that only its own machine can reach is most likely a developer's, which needs no backups.</summary>
-    private static Diagnosis Backups(NodeStatus[] nodes) =>
+    private static Diagnosis[] Backups(NodeStatus[] nodes) =>
         nodes.All(n => n.Backups is null) && nodes.Any(n => n.Machine is { IsOnNetwork: true })
-            ? Warn(
-                new(
-                    "backups",
-                    Ok: false,
+            ?
+            [
+                Diagnosis.Of(
+                    ProblemKind.NoBackups,
                     "No backups are scheduled.",
                     "Replicas do not help after a wrong DELETE, because all execute it. Start the nodes with --backup-to and --archive."
-                )
-            )
+                ),
+            ]
             : ScheduledBackups(nodes);
 
-    private static Diagnosis ScheduledBackups(NodeStatus[] nodes) =>
-        Check(
-            "backups",
-            nodes,
-            n =>
-                n.Backups switch
-                {
-                    null => null,
-                    { LastFailure: { IsResolved: false } failure } backups => $"cannot back up to {backups.Target}: {failure.Reason}",
-                    _ when n.NewestBackupAt is null => n.UptimeS > _backupDelayMax.TotalSeconds ? "has no backup" : null,
-                    var backups when n.Machine?.Time - n.NewestBackupAt > TimeSpan.FromSeconds(backups.IntervalS) + _backupDelayMax => Text(
-                        $"has its newest backup from {n.NewestBackupAt.Value.UtcDateTime:u}"
-                    ),
-                    _ => null,
-                },
-            nodes.All(n => n.Backups is null) ? "No backups are scheduled (--backup-to)."
-                : nodes.Max(n => n.NewestBackupAt) is { } newest ? Text($"The newest backup is from {newest.UtcDateTime:u}.")
-                : "The first backup is not complete yet.",
-            "Check the target, its credentials and its free space. Nodes try again within five minutes."
+    private static Diagnosis[] ScheduledBackups(NodeStatus[] nodes)
+    {
+        const string Advice = "Check the target, its credentials and its free space. Nodes try again within five minutes.";
+
+        // The names of backups have the agreed time, so one fast clock must not make them look old.
+        var clocks = nodes.Select(n => n.Machine?.Time).Where(time => time is not null).Order().ToList();
+        var now = clocks[(clocks.Count - 1) / 2];
+        return Either(
+            Check(
+                ProblemKind.BackupFailing,
+                nodes,
+                n =>
+                    n.Backups is { LastFailure: { IsResolved: false } failure } backups
+                        ? $"cannot back up to {backups.Target}: {failure.Reason}"
+                        : null,
+                nodes.All(n => n.Backups is null) ? "No backups are scheduled (--backup-to)."
+                    : nodes.Max(n => n.NewestBackupAt) is { } newest ? Text($"The newest backup is from {newest.UtcDateTime:u}.")
+                    : "The first backup is not complete yet.",
+                Advice
+            ),
+            Check(ProblemKind.BackupOverdue, nodes, DescribeOverdue, good: "", Advice)
         );
+
+        // Two intervals, because a backup has the time of its start, and may need most of an interval.
+        string? DescribeOverdue(NodeStatus node) =>
+            node switch
+            {
+                { Backups: null } => null,
+                { NewestBackupAt: null } => node.UptimeS > _backupDelayMax.TotalSeconds ? "has no backup" : null,
+                { NewestBackupAt: { } at } when now - at > TimeSpan.FromSeconds(2 * node.Backups.IntervalS) + _backupDelayMax => Text(
+                    $"has its newest backup from {at.UtcDateTime:u}"
+                ),
+                _ => null,
+            };
+    }
 
     /// <summary>Warnings about the target of the backups, although backups succeed; usually none.</summary>
     private static IEnumerable<Diagnosis> BackupWarnings(NodeStatus[] nodes) =>
         new[]
         {
             Check(
-                "backup files",
+                ProblemKind.BackupDamaged,
                 nodes,
                 n =>
                     n.Backups is { Damaged: { } names } backups
@@ -423,7 +511,7 @@ internal static class ClusterDiagnosis
                     + "still be restored. This warning ends after a day."
             ),
             Check(
-                "backup target",
+                ProblemKind.BackupTargetShared,
                 nodes,
                 n =>
                     n.Backups is { OtherWriters: { } timelines } backups
@@ -432,34 +520,45 @@ internal static class ClusterDiagnosis
                 good: "",
                 "Give each cluster its own --backup-to and --archive. While both have backups there, --restore-from needs --timeline."
             ),
-        }
-            .Where(check => !check.Ok)
-            .Select(Warn);
+        }.Where(check => !check.Ok);
 
-    private static Diagnosis Archive(NodeStatus[] nodes) =>
-        Check(
-            "archive",
-            nodes,
-            n =>
-                n.Archive switch
-                {
-                    { LastFailure: { IsResolved: false } failure } archive => $"cannot archive to {archive.Target}: {failure.Reason}",
-                    { } archive when archive.LagS > archive.IntervalS + ArchiveDelaySecondsMax => Text(
-                        $"has not archived the last {archive.LagS:0} s of its log to {archive.Target}"
-                    ),
-                    _ => null,
-                },
-            nodes.All(n => n.Archive is null) ? "The log is not archived (--archive)." : "No archive is failing or late.",
-            "Check the target, its credentials and its free space. Until then, nodes keep the entries on their own disks."
+    private static Diagnosis[] Archive(NodeStatus[] nodes)
+    {
+        const string Advice =
+            "Check the target, its credentials and its free space. Until then, nodes keep the entries on their own disks.";
+        return Either(
+            Check(
+                ProblemKind.ArchiveFailing,
+                nodes,
+                n =>
+                    n.Archive is { LastFailure: { IsResolved: false } failure } archive
+                        ? $"cannot archive to {archive.Target}: {failure.Reason}"
+                        : null,
+                nodes.All(n => n.Archive is null) ? "The log is not archived (--archive)." : "No archive is failing or late.",
+                Advice
+            ),
+            Check(ProblemKind.ArchiveBehind, nodes, n => DescribeLate(n.Archive), good: "", Advice)
         );
 
-    private static Diagnosis Warn(Diagnosis check) => check with { IsWarning = !check.Ok };
+        static string? DescribeLate(ArchiveStatus? archive) =>
+            archive is { LastFailure: not { IsResolved: false } } && archive.LagS > archive.IntervalS + ArchiveDelaySecondsMax
+                ? Text($"has not archived the last {archive.LagS:0} s of its log to {archive.Target}")
+                : null;
+    }
+
+    /// <summary>The results of a check that can find two problems: those that it has found, or else the first result.</summary>
+    private static Diagnosis[] Either(Diagnosis first, Diagnosis second) =>
+        second.Ok ? [first]
+        : first.Ok ? [second]
+        : [first, second];
 
     /// <summary>Reports all nodes with a problem in one result. The same problem of several nodes is described once.</summary>
-    private static Diagnosis Check(string name, NodeStatus[] nodes, Func<NodeStatus, string?> problemOf, string good, string advice)
+    private static Diagnosis Check(ProblemKind problem, NodeStatus[] nodes, Func<NodeStatus, string?> problemOf, string good, string advice)
     {
         var problems = nodes.GroupBy(problemOf, n => n.Id).Where(ids => ids.Key is not null).Select(Describe).ToList();
-        return problems.Count == 0 ? new(name, Ok: true, good, null) : new(name, Ok: false, string.Join(' ', problems), advice);
+        return problems.Count == 0
+            ? new(ProblemDefinition.Of(problem).Check, Ok: true, good, null)
+            : Diagnosis.Of(problem, string.Join(' ', problems), advice);
 
         static string Describe(IGrouping<string?, int> ids) =>
             $"Node {ids.First()} {ids.Key}."
@@ -483,9 +582,8 @@ internal static class ClusterDiagnosis
             ? "No voter that can be reached has an unmarked file, so each may lack acknowledged writes: "
                 + $"distdb verify --keep <node> --database {alarm.Database}"
             : $"Node {unmarked.Id} has an unmarked file: distdb verify --keep {unmarked.Id} --database {alarm.Database}";
-        return new(
-            "alarm",
-            Ok: false,
+        return Diagnosis.Of(
+            ProblemKind.Alarm,
             $"The replicas of \"{alarm.Database}\" differ, so it refuses writes and strong reads. {alarm.Reason}",
             "Start the voters that are down, which may end the alarm. Otherwise stop the write that is not deterministic, and compare the "
                 + $"rows with distdb show-all. Then restore or drop the database, or choose one node's file. {choice}"

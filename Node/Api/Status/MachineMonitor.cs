@@ -1,4 +1,3 @@
-using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Replication;
 using DistDb.Node.Replication.Status;
@@ -30,10 +29,9 @@ internal sealed class MachineMonitor(
     private long _readAt;
 
     /// <summary>The current state. Some values can be a few seconds old.</summary>
-    /// <param name="room">The room on the disk now.</param>
-    /// <param name="isDiskHanging">See <see cref="DiskWatch.IsHanging"/>.</param>
-    public MachineStatus Describe(DiskRoom room, bool isDiskHanging)
+    public MachineStatus Describe(NodeView view)
     {
+        var room = view.DiskRoom;
         lock (_lock)
         {
             if (_last is null || time.GetElapsedTime(_readAt) >= _readInterval)
@@ -46,7 +44,8 @@ internal sealed class MachineMonitor(
                 DiskFreeBytes = room.IsKnown ? Math.Max(0, room.FreeBytes) : null,
                 DiskReserveBytes = room.ReserveBytes,
                 IsDiskStalled = room.IsStalled,
-                IsDiskHanging = isDiskHanging,
+                IsDiskHanging = view.IsDiskHanging,
+                LogAheadS = view.LogAhead.TotalSeconds,
                 Time = time.GetUtcNow(),
                 LogSyncMs = instruments.LogSyncMs,
                 TokenExpiresAt = FindTokenExpiry(time.GetUtcNow()),

@@ -6,6 +6,9 @@ internal sealed record MachineStatus
     /// <summary>The node's clock when it created this status, in UTC.</summary>
     public required DateTimeOffset Time { get; init; }
 
+    /// <summary>Seconds by which the last applied entry's time is ahead of the voters' clocks; 0 if it is not.</summary>
+    public double LogAheadS { get; init; }
+
     /// <summary>Free bytes on the disk with the node's files, without those that checkpoints will need; null if unknown.</summary>
     public required long? DiskFreeBytes { get; init; }
 
@@ -30,7 +33,7 @@ internal sealed record MachineStatus
     /// <summary>Maximum number of open files; null if unknown or unlimited.</summary>
     public required long? OpenFilesMax { get; init; }
 
-    /// <summary>When the node's certificate expires, in UTC; null without TLS.</summary>
+    /// <summary>When the node's certificate or one of its issuers expires, in UTC; null without TLS.</summary>
     public required DateTimeOffset? CertificateExpiresAt { get; init; }
 
     /// <summary>Total size of the node's databases.</summary>

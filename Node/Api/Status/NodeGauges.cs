@@ -64,8 +64,17 @@ internal sealed class NodeGauges
         }
     }
 
-    private Measurement<long>[] OfBackups(Func<BackupScheduleStatus, long> valueOf) =>
-        Picture.Backups is { } backups ? [new(valueOf(backups))] : [];
+    /// <summary>Every problem always has a series, so that a dashboard can tell a solved one from a missing node.</summary>
+    private IEnumerable<Measurement<long>> Problems()
+    {
+        var found = _builder.Cluster(listsDatabases: false).Checks.Select(check => check.Definition).ToHashSet();
+        return ProblemDefinition.All.Select(problem => new Measurement<long>(
+            Bit(found.Contains(problem)),
+            new("code", problem.Code),
+            new("severity", problem.SeverityName),
+            new("runbook", problem.Runbook)
+        ));
+    }
 
     private void AddIdentity()
     {
@@ -75,6 +84,7 @@ internal sealed class NodeGauges
         Gauge("distdb.node.info", "Node and cluster ids; always 1.", () =>
             [new(1, new("node", Picture.Id), new KeyValuePair<string, object?>("cluster", Picture.ClusterId?.ToString() ?? ""))]
         );
+        Gauge("distdb.problem", "Whether this node sees a problem in the cluster, as distdb doctor would: 1 or 0.", Problems);
         Gauge("distdb.ready", "Whether this node is ready: 1 or 0.", () => Bit(Picture.Ready));
         Gauge("distdb.repairing", "Whether a database on this node is being repaired or checked: 1 or 0.", () =>
             Bit(Picture.Repair is { CatchingUp: false })
@@ -183,24 +193,6 @@ internal sealed class NodeGauges
             "s",
             "Time since the newest scheduled backup; infinite if there is none, and absent if this node does not make backups."
         );
-        _meter.CreateObservableGauge<double>(
-            "distdb.backup.interval",
-            () => Picture.Backups is { } backups ? [new(backups.IntervalS)] : [],
-            "s",
-            "Interval of scheduled backups (--backup-every); absent if this node does not make backups."
-        );
-        Gauge("distdb.backup.failing", "1 if the last scheduled backup has failed, or lacks a database.", () =>
-            OfBackups(backups => Bit(backups.LastFailure is { IsResolved: false }))
-        );
-        Gauge("distdb.backup.damaged", "1 if a scheduled backup has found a damaged file within the last day.", () =>
-            OfBackups(backups => Bit(backups.Damaged is not null))
-        );
-        Gauge("distdb.backup.other_writers", "Other clusters that store backups in the same target.", () =>
-            OfBackups(backups => backups.OtherWriters?.Count ?? 0)
-        );
-        Gauge("distdb.archive.failing", "1 if the log archive cannot be written or uploaded; absent if this node has no archive.", () =>
-            Picture.Archive is { } archive ? [new(Bit(archive.LastFailure is { IsResolved: false }))] : []
-        );
         Gauge("distdb.archive.index", "Index of the last archived log entry; absent if this node has no archive.", () =>
             _monitor.View.ArchivedIndex is { } archived ? [new(archived.Value)] : []
         );
@@ -225,10 +217,7 @@ internal sealed class NodeGauges
             () => _monitor.View.DiskRoom.ReserveBytes,
             "By"
         );
-        Gauge("distdb.disk.stalled", "1 if log entries wait for room on the node's disk.", () => _monitor.View.DiskRoom.IsStalled ? 1 : 0);
-        Gauge("distdb.disk.hanging", "1 if the node's disk has stopped completing its operations.", () => Bit(_monitor.View.IsDiskHanging));
         Gauge("distdb.databases", "Number of databases.", () => Picture.Databases!.Count);
-        Gauge("distdb.databases.moving", "Databases whose move is not finished, at most 100.", () => Picture.Moves?.Count ?? 0);
         Gauge("distdb.databases.open", "Number of open databases.", () => Sample.Storage.OpenDatabases);
         Gauge("distdb.sqlite.memory", "Memory used by SQLite, mostly for page caches.", () => SqliteLibrary.MemoryBytes, "By");
         Gauge("distdb.sqlite.memory.limit", "Soft limit for the memory used by SQLite.", () => SqliteLibrary.MemoryBytesSoftMax, "By");

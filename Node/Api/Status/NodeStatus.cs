@@ -199,6 +199,7 @@ internal sealed record OutboxStatus(int Waiting, int Conflicts, long Bytes, long
 /// <param name="Damaged">The first databases whose stored backups were found damaged within the last day, and were replaced; or
 /// null.</param>
 /// <param name="OtherWriters">The timelines of other clusters that store backups in the same target; or null.</param>
+/// <param name="OldestAt">The time of the oldest backup in the target; null if the node has seen none.</param>
 internal sealed record BackupScheduleStatus(
     string Target,
     double IntervalS,
@@ -206,7 +207,8 @@ internal sealed record BackupScheduleStatus(
     DateTimeOffset? NextAt,
     FailureStatus? LastFailure,
     IReadOnlyList<string>? Damaged = null,
-    IReadOnlyList<string>? OtherWriters = null
+    IReadOnlyList<string>? OtherWriters = null,
+    DateTimeOffset? OldestAt = null
 );
 
 /// <summary>A node's log archive.</summary>

@@ -70,7 +70,8 @@ internal sealed class StatusBuilder(
                     backups.NextAt,
                     Shorten(backups.LastFailure),
                     Shorten(backups.RecentlyDamaged),
-                    Shorten(backups.OtherWriters)
+                    Shorten(backups.OtherWriters),
+                    backups.OldestAt
                 )
                 : null,
             Archive = view.Archive is { } a
@@ -103,7 +104,7 @@ internal sealed class StatusBuilder(
             },
             Counters = view.Counters,
             UptimeS = Math.Round(Stopwatch.GetElapsedTime(_started).TotalSeconds, 1),
-            Machine = machine.Describe(view.DiskRoom, view.IsDiskHanging),
+            Machine = machine.Describe(view),
         };
 
     /// <summary>The node's status as JSON.</summary>
@@ -127,6 +128,14 @@ internal sealed class StatusBuilder(
             topology.Leader?.Value,
             [.. topology.Membership.Members.Select(m => m.Id == topology.Self ? Self(listsDatabases) : Member(m))]
         );
+
+    /// <summary>The reachable node with an archive whose backups go back furthest; null if none has older ones than this node.</summary>
+    public NodeStatus? FindLongerHistory() =>
+        Cluster(listsDatabases: false)
+            .Nodes.Where(member => member is { Reachable: true, Status: { Backups.OldestAt: not null, Archive: not null } })
+            .Select(member => member.Status!)
+            .Where(node => node.Backups!.OldestAt < (backups?.OldestAt ?? DateTimeOffset.MaxValue))
+            .MinBy(node => node.Backups!.OldestAt);
 
     private static MoveStatus StatusOf(string database, DatabaseMove move) =>
         new(database, MoveAnswer.NameOf(move.State), move.State == MoveState.Arriving ? null : move.Address);

@@ -198,6 +198,17 @@ internal sealed class DatabaseReader : IDisposable
         }
     }
 
+    /// <summary>Reads the times of the records that expire first.</summary>
+    /// <exception cref="StorageFailedException">The file cannot be read.</exception>
+    public OldestRecords ReadOldest()
+    {
+        using var read = _connection.CreateInternal(
+            "SELECT (SELECT time_ms FROM _distdb_changes ORDER BY id LIMIT 1), (SELECT min(time_ms) FROM _distdb_requests)"
+        );
+        _ = read.Step();
+        return new(read.IsNull(0) ? null : read.Integer(0), read.IsNull(1) ? null : read.Integer(1));
+    }
+
     public void Dispose()
     {
         _readChangesState?.Dispose();

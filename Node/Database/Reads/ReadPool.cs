@@ -116,7 +116,13 @@ internal sealed class ReadPool : IDisposable
     /// <exception cref="OperationCanceledException">Cancelled.</exception>
     /// <exception cref="ObjectDisposedException">The pool is closed.</exception>
     /// <exception cref="StorageFailedException">The file cannot be read.</exception>
-    public async Task<ChangeReading> ReadChangesAsync(ChangePosition after, long bytesMax, CancellationToken cancellationToken)
+    public Task<ChangeReading> ReadChangesAsync(ChangePosition after, long bytesMax, CancellationToken cancellationToken) =>
+        ReadInternalAsync(reader => reader.ReadChanges(after, bytesMax), cancellationToken);
+
+    /// <inheritdoc cref="DatabaseReader.ReadOldest"/>
+    public Task<OldestRecords> ReadOldestAsync() => ReadInternalAsync(reader => reader.ReadOldest(), CancellationToken.None);
+
+    private async Task<T> ReadInternalAsync<T>(Func<DatabaseReader, T> read, CancellationToken cancellationToken)
     {
         await _runtime.EnterAsync(_free, Timeout.InfiniteTimeSpan, cancellationToken);
         DatabaseReader? reader = null;
@@ -124,7 +130,7 @@ internal sealed class ReadPool : IDisposable
         {
             using var slot = await EnterAsync(onlyCompiles: false, share: null, Timeout.InfiniteTimeSpan, cancellationToken);
             Take(ref reader);
-            return reader.ReadChanges(after, bytesMax);
+            return read(reader);
         }
         finally
         {

@@ -179,6 +179,20 @@ internal sealed class IdempotencyStore(
         _store.Bind(1, key).Bind(2, fingerprint).Bind(3, entry.Index).Bind(4, entry.TimeMs).Bind(5, results).Run();
     }
 
+    /// <summary>Deletes all expired keys. Their results can contain values that the user has deleted since.</summary>
+    public void ForgetExpired(EntryContext entry)
+    {
+        using var subtract = connection.CreateInternal(
+            $"""
+            UPDATE _distdb_request_totals SET (count, bytes) = (
+                SELECT count - count(*), bytes - ifnull(sum({InternalSchema.RequestBytes}), 0) FROM _distdb_requests WHERE time_ms < ?1)
+            """
+        );
+        using var delete = connection.CreateInternal("DELETE FROM _distdb_requests WHERE time_ms < ?1");
+        subtract.Bind(1, OldestKept(entry)).Run();
+        delete.Bind(1, OldestKept(entry)).Run();
+    }
+
     /// <summary>Changes the index with which the open entry has stored its keys.</summary>
     public void Renumber(EntryContext entry, long index)
     {

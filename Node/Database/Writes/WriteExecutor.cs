@@ -210,6 +210,11 @@ internal sealed class WriteExecutor(
     {
         savepoint.Begin(ordinal);
         changeLog.Purge(entry, upToMs);
+        if (entry.Protocol >= ProtocolVersion.ResultPurges)
+        {
+            _requests.ForgetExpired(entry);
+        }
+
         savepoint.Release(entry);
         return new([new(0, 0, null)], default);
     }

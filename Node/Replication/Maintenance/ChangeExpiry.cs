@@ -8,8 +8,8 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>
-/// On the leader, deletes the changes that are older than <see cref="WriteOptions.ChangesAgeMax"/> from the change feeds. This cannot be
-/// left to the next write, because a database may never get one.
+/// On the leader, deletes the changes that are older than <see cref="WriteOptions.ChangesAgeMax"/> from the change feeds, and the
+/// expired results of writes with an idempotency key. This cannot be left to the next write, because a database may never get one.
 /// </summary>
 internal sealed partial class ChangeExpiry(
     TimeSpan ageMax,
@@ -17,6 +17,7 @@ internal sealed partial class ChangeExpiry(
     DatabaseSet databases,
     ChangeReader changes,
     WriteService writer,
+    EntryClock clock,
     NodeRuntime runtime,
     ILogger logger
 )
@@ -27,9 +28,9 @@ internal sealed partial class ChangeExpiry(
     /// <summary>A change is deleted at most this much later than it expires. Each purge of a database is a write.</summary>
     private readonly TimeSpan _interval = TimeSpan.FromTicks(Math.Min(ageMax.Ticks / 2, TimeSpan.TicksPerHour));
 
-    // No change of a database is older than its time here, so idle files need not be opened in each round. That also holds for a new
-    // database with the same name, because its feed begins later. Only the running round uses this.
-    private Dictionary<string, long> _oldestMs = [];
+    // Nothing in a database expires before its time here, so idle files need not be opened in each round. That also holds for a new
+    // database with the same name, because its records begin later. Only the running round uses this.
+    private Dictionary<string, long> _expiresMs = [];
     private long _dueMs = runtime.Time.GetTickMs() + FirstDelayMs;
     private Task _running = Task.CompletedTask;
 
@@ -48,16 +49,16 @@ internal sealed partial class ChangeExpiry(
 
     private async Task PurgeAsync()
     {
-        var (known, nowMs) = (_oldestMs, runtime.Time.GetUtcNow().ToUnixTimeMilliseconds());
-        var expiredMs = nowMs - (long)ageMax.TotalMilliseconds;
-        _oldestMs = [];
+        // The agreed time, because a leader with a fast clock would delete changes that clients have yet to read.
+        var (known, nowMs) = (_expiresMs, clock.Read(0));
+        var expiredMs = Math.Max(0, nowMs - (long)ageMax.TotalMilliseconds);
+        _expiresMs = [];
         foreach (var database in databases.Names.Where(name => !DatabaseName.IsStaging(name) && databases.RefusalToWrite(name) is null))
         {
-            var oldestMs =
-                known.GetValueOrDefault(database) is var last && last > expiredMs ? last : await ReadOldestMsAsync(database, nowMs);
-            _oldestMs[database] = oldestMs ?? 0;
+            var expiresMs = known.GetValueOrDefault(database) is var last && last > nowMs ? last : await FindExpiryAsync(database, nowMs);
+            _expiresMs[database] = expiresMs ?? 0;
             if (
-                oldestMs <= expiredMs
+                expiresMs <= nowMs
                 && await writer.WriteAsync(ChangePurge.Create(database, expiredMs), requestTimeout, memory: null, CancellationToken.None)
                     is WriteResult.NotDone { Failure: var failure }
             )
@@ -67,19 +68,14 @@ internal sealed partial class ChangeExpiry(
         }
     }
 
-    /// <returns>The time of a database's oldest change; the given one if it has none; null if it cannot be read now.</returns>
-    private async Task<long?> ReadOldestMsAsync(string database, long nowMs)
-    {
-        var result = await changes.ReadChangesAsync(database, default, CancellationToken.None);
-        if (result is ChangesResult.Gone { Oldest: var oldest })
-        {
-            result = await changes.ReadChangesAsync(database, new(oldest), CancellationToken.None);
-        }
-
-        return result is not ChangesResult.Read { Pieces: var pieces } ? null
-            : pieces.Count > 0 ? pieces[0].TimeMs
-            : nowMs;
-    }
+    /// <returns>When the first record of a database expires, or one that is written now; null if it cannot be read now.</returns>
+    private async Task<long?> FindExpiryAsync(string database, long nowMs) =>
+        await changes.ReadOldestAsync(database) is { } oldest
+            ? Math.Min(
+                (oldest.ChangeMs ?? nowMs) + (long)ageMax.TotalMilliseconds,
+                (oldest.ResultMs ?? nowMs) + (long)DatabaseOptions.RequestRetention.TotalMilliseconds
+            )
+            : null;
 
     [LoggerMessage(
         EventId = 482,

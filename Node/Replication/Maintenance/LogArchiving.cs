@@ -16,6 +16,9 @@ internal sealed partial class LogArchiving : IDisposable
     /// <summary>Short, because the node is stopping, or because a segment waits to be closed.</summary>
     private static readonly TimeSpan _storeWaitMax = TimeSpan.FromSeconds(3);
 
+    /// <summary>Enough to close a segment at the next tick, and to upload it.</summary>
+    private static readonly TimeSpan _requestWaitMax = TimeSpan.FromSeconds(10);
+
     private readonly RaftStorage _storage;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
@@ -25,13 +28,17 @@ internal sealed partial class LogArchiving : IDisposable
     private readonly DiskAccount _disk;
     private readonly ArchiveUploader? _uploader;
     private readonly LogArchiveOptions _options;
+
+    // Null for an object store, which cannot be mistaken for a directory on the node's own disk.
+    private readonly LocationMemory? _memory;
+    private bool _isRemembered;
     private volatile FailureStatus? _writeFailure;
     private volatile FailureStatus? _uploadFailure;
     private volatile FailureStatus? _checkFailure;
     private volatile bool _isChecking = true;
 
     public LogArchiving(
-        NodeId self,
+        NodeFolder folder,
         LogArchiveOptions options,
         RaftStorage storage,
         DatabaseSet databases,
@@ -41,7 +48,8 @@ internal sealed partial class LogArchiving : IDisposable
         ILogger logger
     )
     {
-        var time = runtime.Time;
+        var (self, time) = (folder.Node, runtime.Time);
+        _memory = options.Location is null ? new(folder.UsedArchivePath, Path.GetFullPath(options.Folder)) : null;
         (_storage, _time, _logger, _options) = (storage, time, logger, options);
         (_guard, _check) = (guard, new(options, self, guard));
 
@@ -49,7 +57,12 @@ internal sealed partial class LogArchiving : IDisposable
         _disk = DiskAccount.Open(options.Folder, "the archive", runtime);
         _archiver = new(options, self, storage, findLast, () => _check.Timeline, index => databases.FingerprintAt(index.Value), time)
         {
-            Began = first => LogArchiveBegan(options.Target, first),
+            Began = first =>
+            {
+                // The first segment is closed at once, so that an operator can rehearse a restore of a new cluster.
+                _archiver!.Request(first);
+                LogArchiveBegan(options.Target, first);
+            },
             GapFound = (first, last) => LogArchiveGap(options.Target, first, last),
             Failed = reason =>
             {
@@ -131,6 +144,21 @@ internal sealed partial class LogArchiving : IDisposable
     public async Task ConfirmEndAsync(CancellationToken cancellationToken) =>
         _archiver.ConfirmedEnd = await _guard.ConfirmEndAsync(cancellationToken) ?? _archiver.ConfirmedEnd;
 
+    /// <summary>
+    /// Archives the entries up to an index without waiting for the interval, so that a restore can use them. It gives up if the archive
+    /// fails or is slow; the restore then says where the archive ends. Thread safe.
+    /// </summary>
+    /// <exception cref="OperationCanceledException">Cancelled.</exception>
+    public async Task ArchiveAsync(LogIndex index, CancellationToken cancellationToken)
+    {
+        var began = _time.GetTimestamp();
+        while (StoredIndex < index && View.LastFailure is not { IsResolved: false } && _time.GetElapsedTime(began) < _requestWaitMax)
+        {
+            _archiver.Request(index);
+            await Task.Delay(_interval / 10, _time, cancellationToken);
+        }
+    }
+
     /// <summary>Archives the rest, once nothing more is applied.</summary>
     public async Task FinishAsync()
     {
@@ -180,6 +208,13 @@ internal sealed partial class LogArchiving : IDisposable
 
         try
         {
+            if (_memory is not null && !_isRemembered)
+            {
+                var hasFiles = Directory.Exists(_options.Folder) && Directory.EnumerateFiles(_options.Folder).Any();
+                _memory.Observe(hasFiles);
+                _isRemembered = hasFiles;
+            }
+
             await _check.RunAsync(cancellationToken);
             (_checkFailure, _isChecking) = (FailureStatus.Resolve(_checkFailure), _check.Timeline is null);
         }

@@ -15,6 +15,7 @@ internal sealed partial class TimelineGuard(
     RaftLoop raft,
     PendingWrites pending,
     RequestTimeouts timeouts,
+    EntryClock clock,
     NodeRuntime runtime,
     ILogger logger
 ) : ITimelineGuard
@@ -38,7 +39,9 @@ internal sealed partial class TimelineGuard(
     public async Task<LogEnd?> ConfirmEndAsync(CancellationToken cancellationToken)
     {
         using var timeout = runtime.Time.DeadlineAfter(_majorityWaitMax).CancelAfter(cancellationToken);
-        var nowMs = runtime.Time.GetUtcNow().ToUnixTimeMilliseconds();
+
+        // With a fast clock, the marker would promise that nothing is written for days, and a restore would believe it.
+        var nowMs = Math.Min(clock.Read(0), runtime.Time.GetUtcNow().ToUnixTimeMilliseconds());
         try
         {
             var index = await raft.ReadIndexAsync(timeout.Token);
@@ -61,7 +64,7 @@ internal sealed partial class TimelineGuard(
 
     public async Task BranchAsync(Timeline parent, long lastIndex, string evidence, CancellationToken cancellationToken)
     {
-        var timeline = parent.BranchAt(runtime.NewGuid(), lastIndex, runtime.Time.GetUtcNow().ToUnixTimeMilliseconds(), sharesLog: true);
+        var timeline = parent.BranchAt(runtime.NewGuid(), lastIndex, clock.Read(0), sharesLog: true);
         var command = new WriteCommand { Operation = new SetTimelineOperation(timeline, parent.Id), Caller = Caller.Node };
         var result = await pending
             .SubmitAsync(command, timeouts.NewDeadline(), abandoned: CancellationToken.None)

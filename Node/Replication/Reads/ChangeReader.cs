@@ -2,6 +2,7 @@ using System.Globalization;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Changes;
+using DistDb.Node.Database.Reads;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 
@@ -115,6 +116,25 @@ internal sealed class ChangeReader(
             cancellationToken
         );
         return result is null || !guard.CanServe(database) ? new ChangesResult.NotDone(guard.Unavailable(database)) : result;
+    }
+
+    /// <summary>Reads the times of a database's records that expire first; null if it cannot be read now.</summary>
+    public async Task<OldestRecords?> ReadOldestAsync(string database)
+    {
+        if (await AdmitAsync(database, CancellationToken.None) is not null)
+        {
+            return null;
+        }
+
+        var (oldest, _) = await guard.ReadAsync<OldestRecords>(
+            database,
+            copy: null,
+            readers => readers.ReadOldestAsync(),
+            _ => OldestRecords.Unknown,
+            goesOn: _ => false,
+            CancellationToken.None
+        );
+        return ReferenceEquals(oldest, OldestRecords.Unknown) ? null : oldest;
     }
 
     private static Failure ChangesOff() => new(FailureCode.Conflict, "The change feed is disabled: the nodes run with --changes-bytes 0.");

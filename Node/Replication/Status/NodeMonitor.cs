@@ -19,6 +19,7 @@ internal sealed class NodeMonitor(
         {
             Role = replica.Raft.Leadership.Role,
             Term = replica.Raft.Leadership.Term,
+            LogAhead = replica.Clock.MeasureLead(replica.Databases.LastTimeMs),
             CommitIndex = replica.Raft.CommitIndex,
             AppliedIndex = replica.Position.Applied,
             ReachedIndex = replica.Scheduler.Reached,

@@ -31,11 +31,16 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     }
 
     /// <summary>Like <see cref="Next"/>, on any node, and without an effect on later entries.</summary>
-    public long Read(long lastMs) =>
-        Math.Max(lastMs, _clocks.Median(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), FindOtherVoters(), time.GetTickMs()));
+    public long Read(long lastMs) => Math.Max(lastMs, Median(lastMs));
+
+    /// <summary>How far the last entry's time is ahead of the voters' clocks; zero if it is not.</summary>
+    public TimeSpan MeasureLead(long lastMs) => TimeSpan.FromMilliseconds(Math.Max(0, lastMs - Median(lastMs)));
 
     /// <summary>Whether a time from another node is not too far ahead.</summary>
     public bool IsPlausible(long timeMs) => timeMs <= Read(0) + SkewMaxMs;
+
+    private long Median(long lastMs) =>
+        _clocks.Median(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), FindOtherVoters(), time.GetTickMs());
 
     private NodeId[] FindOtherVoters()
     {

@@ -142,6 +142,7 @@ internal sealed class FakeObjectStore : IAsyncDisposable
         var (status, answer) = fault switch
         {
             ObjectStoreFault.Unavailable => (503, Error("SlowDown")),
+            ObjectStoreFault.Denied => (403, Error("AccessDenied")),
             ObjectStoreFault.ForeignObject => (200, Xml(new("ListBucketResult", new XElement("Contents", new XElement("Key", "a"))))),
             ObjectStoreFault.RepeatedPage => (
                 200,

@@ -8,6 +8,9 @@ public enum ObjectStoreFault
     /// <summary>It responds with 503 and does nothing.</summary>
     Unavailable,
 
+    /// <summary>It responds with 403 and does nothing.</summary>
+    Denied,
+
     /// <summary>It executes the request, and closes the connection instead of responding.</summary>
     LostResponse,
 

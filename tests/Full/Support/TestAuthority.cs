@@ -89,8 +89,15 @@ internal sealed class TestAuthority : IDisposable
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new("1.3.6.1.5.5.7.3.1")], critical: false));
         using var middle = through ? CreateMiddle() : null;
+
+        // Unlike the overload with the issuer's certificate, this one can sign beyond the end of the CA, as openssl does.
+        var issuer = middle ?? _root;
+        using AsymmetricAlgorithm issuerKey = _usesRsa ? issuer.GetRSAPrivateKey()! : issuer.GetECDsaPrivateKey()!;
         using var certificate = request.Create(
-            middle ?? _root,
+            issuer.SubjectName,
+            issuerKey is RSA rsa
+                ? X509SignatureGenerator.CreateForRSA(rsa, RSASignaturePadding.Pkcs1)
+                : X509SignatureGenerator.CreateForECDsa((ECDsa)issuerKey),
             DateTimeOffset.UtcNow.AddDays(from),
             DateTimeOffset.UtcNow.AddDays(to),
             NextSerial()

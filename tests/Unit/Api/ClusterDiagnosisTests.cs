@@ -2,7 +2,9 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Api.Status;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Replication.Integrity;
 using DistDb.Node.Replication.Status;
+using DistDb.Tests.Support;
 
 namespace DistDb.Tests.Unit.Api;
 
@@ -22,6 +24,8 @@ public sealed class ClusterDiagnosisTests
         DatabaseBytes = 4096,
     };
 
+    public static TheoryData<string> Kinds => [.. Enum.GetNames<ProblemKind>()];
+
     [Fact]
     public void Healthy_cluster_has_no_problems() => Problems(_good).Should().BeEmpty();
 
@@ -37,12 +41,37 @@ public sealed class ClusterDiagnosisTests
         ShouldReport(_good with { IsDiskHanging = true }, "disk speed", "Node 1 has a disk that hangs");
         ShouldReport(_good with { OpenFiles = 1000 }, "open files", "Node 1 has 1000 open files of at most 1024");
         ShouldReport(_good with { CertificateExpiresAt = _now.AddDays(2) }, "certificates", "expires at 2026-05-03 12:00:00Z");
-        ShouldReport(_good, "backups", "newest backup from 2026-05-01 10:00:00Z", n => n with { NewestBackupAt = _now.AddHours(-2) });
+        ShouldReport(_good, "backups", "newest backup from 2026-05-01 09:00:00Z", n => n with { NewestBackupAt = _now.AddHours(-3) });
         ShouldReport(_good, "backups", "Node 1 has no backup", n => n with { NewestBackupAt = null });
         ShouldReport(_good, "lag", "Node 1 is 5000 log entries behind", n => n with { AppliedIndex = 5000 });
         ShouldReport(_good, "versions", "1.0 and 2.0", n => n with { Versions = n.Versions with { Distdb = "2.0" } });
         ShouldReport(_good, "versions", "not complete, because x", n => n with { Versions = n.Versions with { UpgradeObstacle = "x" } });
     }
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public void Every_problem_can_be_provoked_and_is_in_the_runbook(string kind)
+    {
+        var problem = ProblemDefinition.Of(Enum.Parse<ProblemKind>(kind));
+        var runbook = File.ReadAllLines(Repository.PathOf("docs/runbook.md"));
+
+        Provoke(problem.Kind).Checks.Should().ContainSingle(check => check.Code == problem.Code).Which.Advice.Should().NotBeNullOrEmpty();
+
+        runbook.Should().Contain($"| `{problem.Code}` | {problem.SeverityName} | [{problem.Title}](#{problem.Section}) |");
+        runbook
+            .Where(line => line.StartsWith("##", StringComparison.Ordinal))
+            .Select(line => line.TrimStart('#', ' ').Replace(",", "", StringComparison.Ordinal).Replace(' ', '-'))
+            .Should()
+            .Contain(anchor => anchor.Equals(problem.Section, StringComparison.OrdinalIgnoreCase));
+    }
+
+    [Fact]
+    public void Database_that_one_node_still_has_is_not_unavailable() =>
+        Problems(_good, n => n with { Repair = RepairOf("shop") }).Select(p => p.Code).Should().Equal("node_repairing", "replicas_differ");
+
+    [Fact]
+    public void One_fast_clock_does_not_make_the_backups_look_old() =>
+        Problems(_good with { Time = _now.AddDays(40) }).Select(p => p.Code).Should().Equal("clocks_differ");
 
     [Fact]
     public void Risks_are_warnings()
@@ -197,6 +226,65 @@ public sealed class ClusterDiagnosisTests
         checks.Should().ContainSingle(c => !c.Ok).Which.Detail.Should().Contain("shop").And.NotContain("other").And.NotContain("t2");
         Cluster(node).For(AccessTo("main")).Checks.Should().OnlyContain(c => c.Ok);
         node.For(AccessTo("main")).Should().Match<NodeStatus>(n => n.Backups == null && n.Archive == null && n.BlockedWrites == null);
+    }
+
+    private static RepairStatus RepairOf(string database) =>
+        new("It is damaged.", _now, "Waiting.", null, [database], 1, CatchingUp: false);
+
+    private static ClusterStatus Provoke(ProblemKind kind)
+    {
+        var (node, failure) = (Node(1, _good), new FailureStatus(_now, "Access denied", IsResolved: false));
+        return kind switch
+        {
+            ProblemKind.NodeUnavailable => With(node with { Ready = false }),
+            ProblemKind.NodeRepairing or ProblemKind.ReplicasDiffer => With(node with { Repair = RepairOf("shop") }),
+            ProblemKind.NoMajority or ProblemKind.MasterDown => ClusterOf("down down up"),
+            ProblemKind.WritesBlocked => With(node with { BlockedWrites = [new("shop", 1, 9, null)] }),
+            ProblemKind.MoveUnfinished => Cluster(node with { Moves = [new("shop", "leaving", "http://b")] }),
+            ProblemKind.NodeBehind => With(node with { AppliedIndex = 1 }),
+            ProblemKind.VersionsDiffer => With(node with { Versions = node.Versions with { Distdb = "2.0" } }),
+            ProblemKind.UpgradeIncomplete => With(node with { Versions = node.Versions with { UpgradeObstacle = "x" } }),
+            ProblemKind.DatabaseUnavailable => Cluster(
+                Node(0, _good) with
+                {
+                    Repair = RepairOf("a"),
+                },
+                node with
+                {
+                    Repair = RepairOf("a"),
+                }
+            ),
+            ProblemKind.Alarm => With(node with { Alarms = [new("shop", 7, "It differs.")] }),
+            ProblemKind.ClocksDiffer => On(_good with { Time = _now.AddSeconds(9) }),
+            ProblemKind.LogTimeAhead => Cluster(Node(0, _good with { LogAheadS = 61 })),
+            ProblemKind.DiskFull => On(_good with { IsDiskStalled = true }),
+            ProblemKind.DiskLow => On(_good with { DiskFreeBytes = 500 << 20 }),
+            ProblemKind.WalLarge => On(_good with { LargestWalBytes = 1 << 30 }),
+            ProblemKind.DiskHanging => On(_good with { IsDiskHanging = true }),
+            ProblemKind.DiskSlow => On(_good with { LogSyncMs = 250 }),
+            ProblemKind.OpenFiles => On(_good with { OpenFiles = 1000 }),
+            ProblemKind.CertificateExpired => On(_good with { CertificateExpiresAt = _now }),
+            ProblemKind.CertificateExpiring => On(_good with { CertificateExpiresAt = _now.AddDays(1) }),
+            ProblemKind.NoTls => On(_good with { IsOnNetwork = true, CertificateExpiresAt = null }),
+            ProblemKind.SecretsReadable => On(_good with { ReadableSecrets = ["node.key"] }),
+            ProblemKind.TooManyTokens => On(_good with { ValidTokenCount = TokenTable.CountMax }),
+            ProblemKind.TokenExpiring => On(_good with { TokenExpiresAt = _now.AddDays(1) }),
+            ProblemKind.SettingsDiffer => Cluster(WithHistory(0), WithHistory(1)),
+            ProblemKind.NoBackups => Cluster(Node(0, _good with { IsOnNetwork = true }) with { Backups = null }),
+            ProblemKind.BackupFailing => With(node with { Backups = node.Backups! with { LastFailure = failure } }),
+            ProblemKind.BackupOverdue => With(node with { NewestBackupAt = null, Backups = node.Backups! with { LastFailure = failure } }),
+            ProblemKind.BackupDamaged => With(node with { Backups = node.Backups! with { Damaged = ["shop"] } }),
+            ProblemKind.BackupTargetShared => With(node with { Backups = node.Backups! with { OtherWriters = ["bbbbbbbb"] } }),
+            ProblemKind.ArchiveFailing => With(node with { Archive = node.Archive! with { LastFailure = failure } }),
+            ProblemKind.ArchiveBehind => With(node with { Archive = node.Archive! with { LagS = 300 } }),
+            ProblemKind.OutboxWaiting => With(node with { Outbox = new(1, 1, 10, 100) }),
+            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Add a status that has this problem."),
+        };
+
+        static ClusterStatus With(NodeStatus second) => Cluster(Node(0, _good), second);
+        static ClusterStatus On(MachineStatus machine) => With(Node(1, machine));
+        static NodeStatus WithHistory(int id) =>
+            Node(id, _good with { Settings = new Dictionary<string, string> { ["--history"] = $"{id}" } });
     }
 
     /// <param name="voters">For each voter <c>up</c>, <c>down</c>, or <c>empty</c> if it runs with a new disk.</param>

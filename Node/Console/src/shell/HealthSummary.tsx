@@ -1,20 +1,20 @@
 import { Text } from '@mantine/core'
 import { NodeDot } from '../components/NodeDot'
 import { useClusterValue } from '../state/cluster'
-import { healthOf, problemsOf, problemTitleOf } from '../state/health'
+import { healthOf, problemsOf } from '../state/health'
 import { hrefOf } from '../state/route'
 
 /** The number of nodes that are up and the cluster's first problem, shown on every page. */
 export function HealthSummary() {
   const nodes = useClusterValue(cluster => cluster?.nodes.map(m => healthOf(m).health) ?? null)
-  const problems = useClusterValue(cluster => problemsOf(cluster).map(p => p.name))
+  const problems = useClusterValue(cluster => problemsOf(cluster).map(({ name, title }) => ({ name, title })))
   if (nodes === null) {
     return null
   }
 
   const up = nodes.filter(h => h === 'good').length
   // The number already shows that a node is not up.
-  const [first, ...others] = problems.filter(name => name !== 'nodes' || up === nodes.length)
+  const [first, ...others] = problems.filter(({ name }) => name !== 'nodes' || up === nodes.length)
   const health = first !== undefined || nodes.includes('bad') ? 'bad' : up === nodes.length ? 'good' : 'warn'
   return (
     <div role="status" className="health-summary">
@@ -25,7 +25,7 @@ export function HealthSummary() {
           {first !== undefined && (
             <b className="bad-text">
               {' · '}
-              {problemTitleOf(first)}
+              {first.title}
               {others.length > 0 && `, and ${others.length} more`}
             </b>
           )}

@@ -38,32 +38,3 @@ export function lagOf(member: Member, cluster: ClusterStatus): number | null {
 export function problemsOf(cluster: ClusterStatus | null): Diagnosis[] {
   return cluster?.checks.filter(check => !check.ok && !check.is_warning) ?? []
 }
-
-const problemTitles: Record<string, string> = {
-  nodes: 'Not all nodes are available',
-  majority: 'There is no majority',
-  master: 'The master is down',
-  writes: 'Writes are blocked',
-  moves: 'A move is unfinished',
-  lag: 'A node is behind',
-  versions: 'Versions differ',
-  data: 'Replicas differ or are incomplete',
-  alarm: 'A database refuses writes, because its replicas differ',
-  clocks: 'Clocks differ',
-  'disk space': 'Disk space is low',
-  'write-ahead logs': 'A write-ahead log is large',
-  'disk speed': 'A disk is slow',
-  'open files': 'Too many open files',
-  certificates: 'A certificate expires',
-  settings: 'Settings differ',
-  backups: 'Backups are failing',
-  'backup files': 'Backup files are damaged',
-  'backup target': 'Another cluster uses the backup target',
-  archive: 'The log archive is behind',
-  outbox: 'Offline writes are not committed',
-}
-
-/** A headline for the problem that a check has found. */
-export function problemTitleOf(check: string): string {
-  return problemTitles[check] ?? `Problem with ${check}`
-}

@@ -157,7 +157,27 @@ public sealed class BackupScheduleTests : IAsyncDisposable
 
         _time.Advance(TimeSpan.FromDays(2));
         await UntilWaitingAsync(5);
-        Names.Should().HaveCount(1);
+        Names.Should().HaveCount(2, "the last backup before a jump of the clocks must survive it");
+    }
+
+    [Theory]
+    [InlineData(1, 1)]
+    [InlineData(5, 3)]
+    [InlineData(99, 89)]
+    public void Jump_of_all_clocks_expires_only_the_oldest_backups(int before, int keptCount)
+    {
+        var now = _time.GetUtcNow();
+        var names = Enumerable.Range(0, before).Select(i => $"distdb-{now.AddHours(i):yyyyMMdd'T'HHmmss}Z-aaaaaaaa-{i + 1}.list");
+        var owned = names.Append("distdb-20300101T000000Z-aaaaaaaa-999.list").Select(name => BackupName.TryParse(name)!).ToList();
+
+        var expired = BackupRetention.FindExpired(
+            owned,
+            new(Folder, _hour, 1000) { KeptAge = TimeSpan.FromDays(30) },
+            owned[^1].MadeAt,
+            _ => false
+        );
+
+        expired.Should().Equal(owned.Take(before - keptCount));
     }
 
     [Theory]

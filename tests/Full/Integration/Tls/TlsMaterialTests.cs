@@ -138,6 +138,18 @@ public sealed class TlsMaterialTests : IDisposable
         (await RefusalAsync(TlsMaterial.Load(_authority.Files, "127.0.0.1"), _authority.Trust)).Should().BeNull();
     }
 
+    [Theory]
+    [InlineData(365, 365)]
+    [InlineData(3650, 730)]
+    public void Validity_ends_with_the_certificate_or_its_CA(int certificateDays, int days)
+    {
+        Write(_authority.Create([], to: certificateDays));
+
+        var material = TlsMaterial.Load(_authority.Files, "127.0.0.1");
+
+        material.ExpiresAt.Should().BeCloseTo(DateTimeOffset.UtcNow.AddDays(days), TimeSpan.FromDays(2));
+    }
+
     [Fact]
     public async Task Certificates_that_expire_after_loading_are_rejected()
     {

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using DistDb.Node.Api.Status;
 using DistDb.Node.Backups;
 using DistDb.Tests.Support;
 
@@ -11,8 +12,9 @@ namespace DistDb.Tests.System.Backups;
 /// </summary>
 public sealed partial class AlertTests
 {
-    /// <summary>The alerts that fire, without one that depends on the machine which runs the test.</summary>
-    private const string Firing = """group by (alertname) (ALERTS{alertstate="firing",alertname!="DistDbDiskAlmostFull"})""";
+    /// <summary>The alerts that fire, without those that depend on the machine which runs the test.</summary>
+    private const string Firing =
+        """group by (alertname, code) (ALERTS{alertstate="firing",code!~"disk_low|disk_slow|secrets_readable"})""";
 
     private static readonly string _rules = Repository.PathOf("docs/prometheus-alerts.yml");
 
@@ -34,10 +36,10 @@ public sealed partial class AlertTests
         names.Should().Contain(used.Except(["distdb_alarm"]), "only that metric exists only while its alert fires");
 
         cluster.Processes[2].Kill();
-        await ShouldFireAsync(cluster.Processes, ["DistDbNodeDown", "DistDbPeerUnreachable"]);
+        await ShouldFireAsync(cluster.Processes, ["DistDbNodeDown", "node_unavailable"]);
 
         cluster.Processes[1].Kill();
-        await ShouldFireAsync(cluster.Processes, ["DistDbDataStale", "DistDbNodeDown", "DistDbNodeNotReady", "DistDbPeerUnreachable"]);
+        await ShouldFireAsync(cluster.Processes, ["DistDbNodeDown", "node_unavailable", "no_majority"]);
     }
 
     [Fact]
@@ -52,10 +54,7 @@ public sealed partial class AlertTests
         try
         {
             await cluster.StartAsync();
-            await ShouldFireAsync(
-                cluster.Processes,
-                ["DistDbArchiveBehind", "DistDbArchiveFailing", "DistDbBackupFailing", "DistDbBackupTooOld"]
-            );
+            await ShouldFireAsync(cluster.Processes, ["archive_failing", "backup_failing"]);
         }
         finally
         {
@@ -76,7 +75,7 @@ public sealed partial class AlertTests
         await place.DamageAsync($"backups/{list.Databases[0].Object!.Name}", content => content[..100]);
         await other.StartAsync();
 
-        await ShouldFireAsync(cluster.Processes, ["DistDbBackupDamaged", "DistDbBackupTargetShared"]);
+        await ShouldFireAsync(cluster.Processes, ["backup_damaged", "backup_target_shared"]);
     }
 
     [Fact]
@@ -111,7 +110,7 @@ public sealed partial class AlertTests
                 s.Name == "distdb_alarm" && s.Labels.Contains("main") && s.Labels.Contains("steady()")
             )
         );
-        await ShouldFireAsync(cluster, ["DistDbAlarm", "DistDbReplicasDiffer"]);
+        await ShouldFireAsync(cluster, ["DistDbAlarm", "DistDbReplicasDiffer", "node_repairing", "replicas_differ"]);
         var url = $"--url {cluster.Master.Address}";
         var (exitCode, report) = await BashCommand.RunAsync(cluster.Folder, $"COLUMNS=1000 distdb doctor {url}");
         exitCode.Should().Be(1, report);
@@ -129,7 +128,7 @@ public sealed partial class AlertTests
         await cluster.ConvergeAsync();
     }
 
-    /// <summary>Waits until exactly these alerts fire for the master, or for a dead node.</summary>
+    /// <summary>Waits until exactly these alerts fire for the master, or for a dead node. A problem is given by its code.</summary>
     private static Task ShouldFireAsync(ProcessCluster cluster, string[] alerts) =>
         Wait.ForAsync(async () =>
         {
@@ -154,7 +153,7 @@ public sealed partial class AlertTests
                             {
                                 expr = Firing,
                                 eval_time = "20m",
-                                exp_samples = alerts.Select(alert => new { labels = $"{{alertname=\"{alert}\"}}", value = 1 }),
+                                exp_samples = alerts.Select(alert => new { labels = LabelsOf(alert), value = 1 }),
                             },
                         },
                     },
@@ -166,6 +165,11 @@ public sealed partial class AlertTests
             var (exitCode, output) = await BashCommand.RunAsync(cluster.Folder, $"{Prerequisites.Program("promtool")} test rules test.yml");
             exitCode.Should().Be(0, output);
         });
+
+    private static string LabelsOf(string alert) =>
+        ProblemDefinition.All.FirstOrDefault(problem => problem.Code == alert) is { Severity: var severity }
+            ? $"{{alertname=\"{(severity == Severity.Critical ? "DistDbCriticalProblem" : "DistDbProblem")}\", code=\"{alert}\"}}"
+            : $"{{alertname=\"{alert}\"}}";
 
     private static async Task<List<Sample>> ScrapeAsync(ProcessNode node) =>
         [

@@ -292,7 +292,7 @@ public sealed class FullDiskTests : IAsyncDisposable
         await LoggedAsync(victim, "too little for the next log entry");
         (await victim.IsReadyAsync()).Should().BeFalse();
         (await victim.LocalQueryAsync("SELECT b FROM t WHERE rowid = 1")).Rows.Should().Be("""[["before"]]""");
-        (await victim.GetAsync("/metrics")).Text.Should().Contain("\ndistdb_disk_stalled 1");
+        (await victim.GetAsync("/metrics")).Text.Should().MatchRegex(@"(?m)^distdb_problem\{.*""disk_full"".*\} 1");
         victim.Kill();
         FillByOtherProgram(victim);
         victim.Start();

@@ -12,6 +12,7 @@ public sealed partial class RunbookTests : IAsyncDisposable
         .Read("docs/runbook.md")
         .Split("\n## ")
         .Skip(1)
+        .Where(section => section.Contains("```", StringComparison.Ordinal))
         .ToDictionary(section => section[..section.IndexOf('\n', StringComparison.Ordinal)]);
 
     /// <summary>Names the omitted sections instead of the others, so that a new section is staged in both forms.</summary>

@@ -201,7 +201,7 @@ public sealed class MoveToolTests(ClusterPair pair) : IClassFixture<ClusterPair>
         string[] here = ["--url", AddressOf(Source), "--token-file", TokenFileOf(Source)];
         string[] move = ArgumentsOf("orphan", Source, Target);
         (await RunAsync(["status", .. here])).Output.Should().Contain("\"orphan\" is being moved");
-        (await Source.Master.GetAsync("/metrics")).Text.Should().MatchRegex(@"(?m)^distdb_databases_moving(\{.*\})? [1-9]");
+        (await Source.Master.GetAsync("/metrics")).Text.Should().MatchRegex(@"(?m)^distdb_problem\{.*""move_unfinished"".*\} 1");
         await RequireFailureAsync([.. move, "--take-back", "--force"], "has not moved away");
         var id = (await Source.Master.GetAsync("/moves/orphan")).Json.GetProperty("id").GetRawText();
         (await Source.Master.PostAsync("/moves/orphan", $$"""{"step":"commit","id":{{id}}}""")).IsOk.Should().BeTrue();

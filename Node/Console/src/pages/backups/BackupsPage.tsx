@@ -54,7 +54,7 @@ export default function BackupsPage() {
           {problemsOf(cluster)
             .filter(p => p.name.startsWith('backup') || p.name === 'archive')
             .map(p => (
-              <ProblemAlert key={p.name} problem={p} />
+              <ProblemAlert key={p.code} problem={p} />
             ))}
           <Panel title="Schedule" flush>
             {scheduling.length > 0 ? (

@@ -48,8 +48,8 @@ export function Checks({ cluster }: { cluster: ClusterStatus }) {
       }
     >
       <ScrollTable label="All checks" columns={['Check', 'State', 'Result']}>
-        {cluster.checks.map(({ name, ok, is_warning, detail, advice }) => (
-          <Table.Tr key={name}>
+        {cluster.checks.map(({ name, ok, is_warning, detail, advice }, position) => (
+          <Table.Tr key={`${position} ${name}`}>
             <Table.Td data-label="Check" fw={600}>
               {name}
             </Table.Td>
