@@ -48,7 +48,10 @@ public sealed class ProtocolVersionTests
         Done(await cluster.InsertAsync(1, "after"));
         await cluster.CheckAsync();
         SentBatches(cluster)[^1].Protocol.Should().Be(ProtocolVersion.Current);
-        cluster.Messages.Should().ContainMatch("The upgrade is complete*");
+        await cluster.UntilAsync(
+            () => cluster.Messages.Any(message => message.StartsWith("The upgrade is complete", StringComparison.Ordinal)),
+            "a node's next sweep has logged the change"
+        );
     }
 
     /// <summary>The rule that shows the version is <see cref="ProtocolVersion.NoPendingRowsAfterCommit"/>.</summary>

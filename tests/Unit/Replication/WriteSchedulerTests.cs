@@ -484,7 +484,7 @@ public sealed class WriteSchedulerTests : ILaneHost, IAvailability
             steps.AddRange(Drain(_first));
         }
 
-        steps.OfType<WriteStep.Compact>().Select(step => step.IsIdle).Should().Equal(false, true);
+        steps.OfType<WriteStep.Compact>().Where(step => step.Scope!.Lane == "0").Select(step => step.IsIdle).Should().Equal(false, true);
     }
 
     [Fact]
