@@ -1,3 +1,6 @@
+using System.Text;
+using DistDb.Node.Disk;
+
 namespace DistDb.Node.Archive;
 
 /// <summary>
@@ -26,7 +29,8 @@ internal sealed class LocationMemory(string path, string location)
 
         if (hasFiles && !HadFiles)
         {
-            File.WriteAllText(path, location);
+            using var file = new CountedFile(path, use: DiskUse.Log);
+            file.Write(Encoding.UTF8.GetBytes(location));
         }
     }
 }

@@ -3,6 +3,7 @@ using DistDb.Node.Archive;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Files;
+using DistDb.Node.Disk;
 using DistDb.Node.Encryption;
 using DistDb.Node.Platform;
 
@@ -301,15 +302,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
     {
         var point = BackupFile.Describe(path) ?? throw new InvalidDataException("It is damaged, or was not written by DistDb.");
         var copy = Path.Combine(folder, "copy");
-        using (
-            FileStream from = File.OpenRead(path),
-                to = File.OpenWrite(copy)
-        )
-        {
-            // Not File.Copy, which would keep a backup's read-only permissions.
-            from.CopyTo(to);
-        }
-
+        CountedFile.Copy(path, copy);
         var damage = FindRefusal(copy, cancellation);
         return damage is null
             ? (CheckedBackup.Of(point, []), [])
