@@ -144,8 +144,16 @@ public sealed class SessionTests(SharedCluster shared) : IClassFixture<SharedClu
         await using var cluster = await ProcessCluster.StartAsync();
         using var pair = await ProviderPair.OpenAsync(cluster, "lost", [cluster[1]]);
         var connection = pair.Ours;
-        connection.Execute("CREATE TABLE t (a); BEGIN; INSERT INTO t VALUES (1)");
+        connection.Execute("CREATE TABLE t (a); CREATE TABLE seen (a); BEGIN; INSERT INTO t VALUES (1)");
+        connection.ExecuteScalar<int>("SELECT count(*) FROM seen").Should().Be(0);
         cluster[1].Kill();
+
+        // Without a changed result, the provider would resume the transaction if the node returns soon enough.
+        await using (var other = new DistDbConnection($"Servers={cluster.Master.Address};Database=lost"))
+        {
+            await other.ExecuteAsync("INSERT INTO seen VALUES (1)");
+        }
+
         await cluster.RestartAsync(cluster[1]);
 
         for (var i = 0; i < 2; i++)
