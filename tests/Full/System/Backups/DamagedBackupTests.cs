@@ -23,6 +23,7 @@ public sealed class DamagedBackupTests : IAsyncLifetime
         _token = await _cluster.CreateTenantAsync("shop", "shop");
         await _cluster.Master.StopAsync();
         File.Delete(NewestList);
+        File.Delete(Path.Combine(_cluster.Master.Folder, "used-backups"));
         await StartAndBackUpAsync();
         await _cluster.RunAsync("shop", "INSERT INTO t VALUES ('later')");
         await _cluster.WaitUntilArchivedAsync();
