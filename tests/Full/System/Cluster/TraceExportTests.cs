@@ -18,7 +18,8 @@ public sealed class TraceExportTests
         collector.Prefixes.Add(address);
         collector.Start();
         var received = new ConcurrentQueue<(string Path, byte[] Body)>();
-        var receiving = ReceiveAsync(collector, received);
+        using var stopping = new CancellationTokenSource();
+        var receiving = ReceiveAsync(collector, received, stopping.Token);
 
         await using var cluster = ProcessCluster.Create(
             0,
@@ -50,26 +51,34 @@ public sealed class TraceExportTests
             )
         );
         await Wait.ForAsync(() => cluster[0].Log.Should().Contain($"to {address.TrimEnd('/')}").And.NotContain("hidden"));
+        await stopping.CancelAsync();
         collector.Stop();
         await receiving;
     }
 
-    private static async Task ReceiveAsync(HttpListener collector, ConcurrentQueue<(string Path, byte[] Body)> received)
+    private static async Task ReceiveAsync(
+        HttpListener collector,
+        ConcurrentQueue<(string Path, byte[] Body)> received,
+        CancellationToken stopping
+    )
     {
         try
         {
             while (true)
             {
-                var context = await collector.GetContextAsync();
+                var context = await collector.GetContextAsync().WaitAsync(stopping);
                 using var body = new MemoryStream();
-                await context.Request.InputStream.CopyToAsync(body);
+                await context.Request.InputStream.CopyToAsync(body, stopping);
                 received.Enqueue((context.Request.Url!.AbsolutePath, body.ToArray()));
                 context.Response.Close();
             }
         }
-        catch (Exception e) when (e is HttpListenerException or InvalidOperationException && !collector.IsListening)
+        catch (Exception e)
+            when (e is HttpListenerException or InvalidOperationException or IOException or OperationCanceledException
+                && stopping.IsCancellationRequested
+            )
         {
-            // The listener was stopped.
+            // The listener was stopped. Its IsListening cannot tell, because it changes only after the pending calls have failed.
         }
     }
 
