@@ -110,11 +110,9 @@ internal sealed partial class ClusterRestore(
         }
 
         List<BackupDescription> backups = [];
-        foreach (var path in Directory.GetFiles(folder, "*.db").Order(StringComparer.Ordinal))
+        foreach (var (backup, refusal, warnings) in extracted.Prepare(local.Extensions, cancellationToken))
         {
-            var backup = Describe(path);
-            List<string> warnings = [];
-            if (ImportedFile.Prepare(path, backup.ForeignKeys, local.Extensions, warnings, cancellationToken) is { } refusal)
+            if (refusal is not null)
             {
                 failures.Add((backup.Database, refusal.Detail));
                 continue;
@@ -210,11 +208,6 @@ internal sealed partial class ClusterRestore(
 
         return backup.RollForward([archive.Target], target, local.Extensions, options.Keys, progress: null, cancellationToken);
     }
-
-    private static BackupDescription Describe(string path) =>
-        BackupFile.Describe(path) is { } backup && backup.Database == Path.GetFileNameWithoutExtension(path)
-            ? backup
-            : throw new InvalidDataException($"{Path.GetFileName(path)} is missing in the backup, or was not written by DistDb.");
 
     [LoggerMessage(EventId = 810, Level = LogLevel.Information, Message = "Restoring {Backup} into the new cluster.")]
     private partial void LogRestoring(string backup);

@@ -27,6 +27,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
     private readonly Dictionary<Guid, List<string>> _inUse = [];
     private readonly List<string> _problems = [];
     private readonly SortedSet<string> _affected = new(StringComparer.Ordinal);
+    private bool _isOfOneDatabase;
 
     /// <summary>The extensions that the nodes load.</summary>
     public SqliteExtensions Extensions { get; init; } = SqliteExtensions.None;
@@ -112,7 +113,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
         );
     }
 
-    /// <summary>Does what <c>--restore-from</c> does before it loads the files. Null if that fails as a whole.</summary>
+    /// <summary>Does what a restore does before it loads the files. Null if that fails as a whole.</summary>
     private async Task<ReplayedBackup?> ReplayAsync(string from, string? timeline, CancellationToken cancellation)
     {
         var folder = Directory.CreateDirectory(Path.Combine(workFolder, "replay")).FullName;
@@ -120,20 +121,12 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
         {
             var selector = new TimelineSelector(timeline, own: null, archives, keys, folder);
             var source = await selector.FindBackupAsync(from, PointInTimeTarget.Last, cancellation);
-            var backup = await source.ExtractAsync(folder, only: null, withTokens: true, keys, cancellation);
-            var target = selector.Follow(backup.Point, PointInTimeTarget.Last, cancellation);
-            var report =
-                archives.Count == 0
-                    ? backup.ReportUnchanged()
-                    : backup.RollForward(archives, target, Extensions, keys, progress: null, cancellation);
-            var (failures, count) = (report.Failures.ToList(), 0);
-            foreach (var path in Directory.GetFiles(folder, "*" + DatabaseFile.Extension).Order(StringComparer.Ordinal))
-            {
-                var refusal = FindRefusal(path, cancellation);
-                failures.AddRange(refusal is null ? [] : [(Path.GetFileNameWithoutExtension(path), refusal)]);
-                count += refusal is null ? 1 : 0;
-            }
-
+            var (report, prepared) = _isOfOneDatabase
+                ? await ReplayDatabaseAsync(source, selector, folder, cancellation)
+                : await ReplayAllAsync(source, selector, folder, cancellation);
+            var refused = prepared.Where(one => one.Refusal is not null).Select(one => (one.Database, Reason: Describe(one.Refusal!)));
+            var failures = report.Failures.Concat(refused).ToList();
+            var count = prepared.Count(one => one.Refusal is null);
             _problems.AddRange(failures.Select(failure => $"{failure.Database}: {failure.Reason}"));
             _affected.UnionWith(failures.Select(failure => failure.Database));
             return new(count, report.Point.Index);
@@ -145,12 +138,57 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
         }
     }
 
-    /// <summary>Why a restore would refuse the backup of a database; or null. This changes the file.</summary>
-    private string? FindRefusal(string path, CancellationToken cancellation) =>
-        ImportedFile.Prepare(path, foreignKeys: false, Extensions, warnings: [], cancellation) is { } refusal
-            ? $"A restore would refuse the file. {refusal.Detail}"
-                + (Extensions == SqliteExtensions.None ? " If the nodes have extensions, repeat the check with --extensions." : "")
-            : null;
+    private async Task<(PointInTimeReport, List<(string Database, Failure? Refusal)>)> ReplayAllAsync(
+        BackupSource source,
+        TimelineSelector selector,
+        string folder,
+        CancellationToken cancellation
+    )
+    {
+        var backup = await source.ExtractAsync(folder, only: null, withTokens: true, keys, cancellation);
+        var target = selector.Follow(backup.Point, PointInTimeTarget.Last, cancellation);
+        var report =
+            archives.Count == 0
+                ? backup.ReportUnchanged()
+                : backup.RollForward(archives, target, Extensions, keys, progress: null, cancellation);
+        return (report, [.. backup.Prepare(Extensions, cancellation).Select(one => (one.Backup.Database, one.Refusal))]);
+    }
+
+    private async Task<(PointInTimeReport, List<(string Database, Failure? Refusal)>)> ReplayDatabaseAsync(
+        BackupSource source,
+        TimelineSelector selector,
+        string folder,
+        CancellationToken cancellation
+    )
+    {
+        var (path, copy) = (await FetchAsync(source, folder, cancellation), Path.Combine(folder, "copy"));
+        var report = new PointInTimeReport([], []) { Point = DescribeDatabase(path) };
+        if (archives.Count == 0)
+        {
+            CountedFile.Copy(path, copy);
+        }
+        else
+        {
+            var target = selector.Follow(report.Point, PointInTimeTarget.Last, cancellation);
+            report = PointInTime.Rebuild(path, archives, target, copy, Extensions, keys, progress: null, cancellation);
+        }
+
+        return (report, [(report.Point.Database, ImportedFile.Prepare(copy, report.Point.ForeignKeys, Extensions, [], cancellation))]);
+    }
+
+    /// <summary>Returns the path of a backup as a local file that is not encrypted.</summary>
+    private async Task<string> FetchAsync(BackupSource source, string folder, CancellationToken cancellation)
+    {
+        var path = await source.FetchAsync(Path.Combine(folder, "download"), progress: null, cancellation);
+        return EncryptedFile.Decrypt(path, Path.Combine(folder, "decrypted"), keys, cancellation);
+    }
+
+    private static BackupDescription DescribeDatabase(string path) =>
+        BackupFile.Describe(path) ?? throw new InvalidDataException("It is damaged, or was not written by DistDb.");
+
+    private string Describe(Failure refusal) =>
+        $"A restore would refuse the file. {refusal.Detail}"
+        + (Extensions == SqliteExtensions.None ? " If the nodes have extensions, repeat the check with --extensions." : "");
 
     private static List<StoredTimeline> Select(List<StoredTimeline> stored, string? timeline, string from) =>
         timeline is null ? stored
@@ -172,8 +210,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
         var folder = Directory.CreateDirectory(Path.Combine(workFolder, Guid.NewGuid().ToString("n"))).FullName;
         try
         {
-            var path = await source.FetchAsync(Path.Combine(folder, "download"), progress: null, cancellation);
-            path = EncryptedFile.Decrypt(path, Path.Combine(folder, "decrypted"), keys, cancellation);
+            var path = await FetchAsync(source, folder, cancellation);
             var (backup, damaged) =
                 BackupList.Read(path) is { } list ? await ReadListAsync(source, list, folder, report, cancellation)
                 : DatabaseFile.HasSignature(path) ? ReadDatabase(path, folder, cancellation)
@@ -300,13 +337,14 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
     /// <summary>The backup of one database has no checksum of its own. So a copy of it goes through the checks of a restore.</summary>
     private (CheckedBackup, Dictionary<string, string>) ReadDatabase(string path, string folder, CancellationToken cancellation)
     {
-        var point = BackupFile.Describe(path) ?? throw new InvalidDataException("It is damaged, or was not written by DistDb.");
+        _isOfOneDatabase = true;
+        var point = DescribeDatabase(path);
         var copy = Path.Combine(folder, "copy");
         CountedFile.Copy(path, copy);
-        var damage = FindRefusal(copy, cancellation);
-        return damage is null
+        var refusal = ImportedFile.Prepare(copy, point.ForeignKeys, Extensions, warnings: [], cancellation);
+        return refusal is null
             ? (CheckedBackup.Of(point, []), [])
-            : (CheckedBackup.Of(point, new() { [point.Database] = null }), new() { [point.Database] = damage });
+            : (CheckedBackup.Of(point, new() { [point.Database] = null }), new() { [point.Database] = Describe(refusal) });
     }
 
     /// <summary>

@@ -177,6 +177,26 @@ internal sealed class ExtractedBackup
             _damaged.TryGetValue(database, out var damage) ? $"{damage} An older backup was tried instead. {failure}" : failure;
     }
 
+    /// <summary>Checks the files of all databases and converts them for a cluster, after they were rolled forward.</summary>
+    /// <returns>Each database, in the order of the names, with the reason if it cannot be loaded, and with its warnings.</returns>
+    /// <exception cref="InvalidDataException">A file was not written by DistDb.</exception>
+    public IEnumerable<(BackupDescription Backup, Failure? Refusal, List<string> Warnings)> Prepare(
+        SqliteExtensions extensions,
+        CancellationToken cancellation
+    )
+    {
+        foreach (var path in Directory.GetFiles(_folder, "*" + DatabaseFile.Extension).Order(StringComparer.Ordinal))
+        {
+            if (BackupFile.Describe(path) is not { } backup || backup.Database != Path.GetFileNameWithoutExtension(path))
+            {
+                throw new InvalidDataException($"{Path.GetFileName(path)} is missing in the backup, or was not written by DistDb.");
+            }
+
+            List<string> warnings = [];
+            yield return (backup, ImportedFile.Prepare(path, backup.ForeignKeys, extensions, warnings, cancellation), warnings);
+        }
+    }
+
     private static List<(string, string)> Sort(IEnumerable<KeyValuePair<string, string>> failures) =>
         [.. failures.OrderBy(one => one.Key, StringComparer.Ordinal).Select(one => (one.Key, one.Value))];
 
