@@ -51,7 +51,14 @@ internal static class Program
         root.Add("Monitor", [StatusTool.Create(), HealthTool.Create(), DoctorTool.Create(), ActivityTool.Create(), VerifyTool.Create()]);
         root.Add(
             "Administer",
-            [MembersTool.Create(), PromoteTool.Create(), SettingsTool.Create(), TokenTool.Create(), CompactTool.Create()]
+            [
+                MembersTool.Create(),
+                PromoteTool.Create(),
+                SettingsTool.Create(),
+                ResetTimeTool.Create(),
+                TokenTool.Create(),
+                CompactTool.Create(),
+            ]
         );
         root.Add(
             "Back up and copy",

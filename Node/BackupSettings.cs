@@ -66,6 +66,7 @@ internal sealed record BackupSettings(
             Location = bucket,
             Keys = Keys,
             DraftFolder = local,
+            BackupFolder = BackupTo is "" || ObjectLocation.IsLocation(BackupTo) ? null : Path.GetFullPath(BackupTo),
         };
     }
 

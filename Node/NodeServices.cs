@@ -310,6 +310,7 @@ internal static class NodeServices
             AwaitsRestore = () => node.Readiness.AwaitsRestore,
             LacksMain = () => node.Timelines.LacksMain,
             KeptIndexOf = node.KeptIndexOf,
+            TimeResetIndex = () => node.TimeResetIndex,
             IsCheckingArchive = () => node.IsCheckingArchive,
             PruneArchive = options.PrunesArchive && archive is not null ? PruneAsync : null,
         };

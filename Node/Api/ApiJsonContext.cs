@@ -22,6 +22,7 @@ namespace DistDb.Node.Api;
 [JsonSerializable(typeof(LogLevelAnswer))]
 [JsonSerializable(typeof(PromoteRequest))]
 [JsonSerializable(typeof(PromoteAnswer))]
+[JsonSerializable(typeof(ResetTimeAnswer))]
 [JsonSerializable(typeof(SharedSettings))]
 [JsonSerializable(typeof(MemberRequest))]
 [JsonSerializable(typeof(MembersAnswer))]

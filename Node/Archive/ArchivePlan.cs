@@ -142,7 +142,8 @@ internal sealed class ArchivePlan
             }
 
             LastWrite = Archive.LastWrite.Of(archived.Entry) ?? LastWrite;
-            (Index, TimeMs) = (archived.Entry.Index.Value, Math.Max(batch?.TimeMs ?? 0, TimeMs));
+            var isReset = batch is { Writes: [{ Command.Operation: ResetTimeOperation }] };
+            (Index, TimeMs) = (archived.Entry.Index.Value, Math.Max(batch?.TimeMs ?? 0, isReset ? 0 : TimeMs));
             foreach (var write in batch?.Writes ?? [])
             {
                 Note(write.Command.Operation);
@@ -160,16 +161,24 @@ internal sealed class ArchivePlan
         return target.IsLast && Index >= log.Head.LastIndex;
     }
 
-    /// <summary>A time in the future is wrong, so it does not show whether its entry was written before or after the target.</summary>
+    /// <summary>
+    /// A time in the future is wrong, so it does not show whether its entry was written before or after the target. When that time has
+    /// passed, the backup after the reset of the log's time still shows that it was wrong.
+    /// </summary>
     /// <param name="nextMs">The time of the first entry that seems to be after the target.</param>
     private void RequirePast(long nextMs, PointInTimeTarget target)
     {
-        if (nextMs > (target.Time ?? TimeProvider.System).GetUtcNow().ToUnixTimeMilliseconds() + ClockErrorMaxMs)
+        var nowMs = (target.Time ?? TimeProvider.System).GetUtcNow().ToUnixTimeMilliseconds();
+        var latestMs = (target.Backups ?? []).Where(backup => backup.Index > Index).Select(backup => backup.TimeMs).Append(nowMs).Min();
+        if (nextMs > latestMs + ClockErrorMaxMs)
         {
+            var reason =
+                latestMs == nowMs
+                    ? "which is in the future. Either the cluster's clocks were wrong, or this machine's clock is."
+                    : "which is after the next backup, so the cluster's clocks were wrong.";
             throw new PointInTimeException(
                 $"It is unknown which writes happened before {target}. After {PointInTime.Describe(Index, TimeMs)}, the log's time jumps "
-                    + $"to {PointInTimeTarget.Describe(nextMs)}, which is in the future. Either the cluster's clocks were wrong, or this "
-                    + "machine's clock is. Specify the number of an entry instead of a time, or \"last\"."
+                    + $"to {PointInTimeTarget.Describe(nextMs)}, {reason} Specify the number of an entry instead of a time, or \"last\"."
             );
         }
     }

@@ -27,6 +27,9 @@ internal sealed record LogArchiveOptions(string Folder, TimeSpan Interval)
     /// <summary>The folder for the open segment if there are keys. It is not encrypted yet, so it must stay on the node.</summary>
     public string DraftFolder { get; init; } = Folder;
 
+    /// <summary>The directory of the node's scheduled backups; null if there are none, or if they are in an object store.</summary>
+    public string? BackupFolder { get; init; }
+
     /// <summary>The path or URL of the archive.</summary>
     public string Target => Location?.ToString() ?? Folder;
 

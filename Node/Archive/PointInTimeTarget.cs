@@ -31,6 +31,9 @@ internal readonly partial record struct PointInTimeTarget
     /// <summary>The clock that shows whether an entry's time is in the future; null for the machine's.</summary>
     internal TimeProvider? Time { get; init; }
 
+    /// <summary>The last entries of the known backups, and their times. No entry was really written after a backup that has it.</summary>
+    internal IReadOnlyList<(long Index, long TimeMs)>? Backups { get; init; }
+
     /// <summary>The timeline to follow, which must contain the backup; null for the backup's own.</summary>
     internal Timeline? Timeline { get; init; }
 

@@ -84,6 +84,9 @@ internal sealed partial class BackupSchedule(
     /// <summary>Returns the last entry at which an operator has chosen this node's file of a database; 0 if there is none.</summary>
     public Func<string, long> KeptIndexOf { get; init; } = _ => 0;
 
+    /// <summary>Returns the entry that has last reset the log's time; 0 if there is none. Earlier backups may have wrong times.</summary>
+    public Func<long> TimeResetIndex { get; init; } = () => 0;
+
     /// <summary>Whether the archive is still being compared with the log. It finds the exact point of a branch, so it goes first.</summary>
     public Func<bool> IsCheckingArchive { get; init; } = () => false;
 
@@ -188,6 +191,7 @@ internal sealed partial class BackupSchedule(
                 || !_suspects.IsEmpty
                 || HasRegainedMain
                 || LacksKeptFile
+                || _newest?.Index < TimeResetIndex()
                 || (!_looked.IsCompared && isReady());
             if (at > time.GetUtcNow() && (hasNews || time.GetElapsedTime(lookedAt) >= _lookInterval))
             {
@@ -249,7 +253,7 @@ internal sealed partial class BackupSchedule(
         var backups = await ListAsync(cancellationToken);
         var timeline = timelines.Current ?? throw new IOException("This node is still replaying its log");
         var own = backups.Where(backup => backup.IsOf(timeline)).ToList();
-        Volatile.Write(ref _newest, own.MaxBy(b => b.MadeAt));
+        Volatile.Write(ref _newest, own.Where(b => b.Index >= TimeResetIndex()).MaxBy(b => b.MadeAt));
         if (NewestAt > _lastFailure?.At && NewestAt <= time.GetUtcNow())
         {
             // Another node has made a backup since. This one may never get the lock.

@@ -21,6 +21,7 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
     public const string Rule = "Use the eight hexadecimal digits in the name of a backup, or the whole id from \"distdb status --json\".";
 
     private Timeline? _chosen;
+    private IReadOnlyList<BackupName> _backups = [];
 
     /// <summary>
     /// Whether the location is the cluster's own, so that the operator has not chosen the backups of another one by naming it.
@@ -55,6 +56,7 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
             return new(from);
         }
 
+        _backups = backups;
         var ids = backups.Select(backup => backup.Timeline).OfType<string>().Distinct().ToList();
         if (
             named is null
@@ -90,30 +92,9 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
     /// <exception cref="PointInTimeException">The operator must name a timeline, or has named an unknown one.</exception>
     public PointInTimeTarget Follow(BackupDescription? backup, PointInTimeTarget target, CancellationToken cancellation)
     {
-        if (_chosen is not null || backup?.Timeline is not { } timeline)
-        {
-            return target with { Timeline = _chosen };
-        }
-
-        if (named is null && own?.Parts.Any(part => part.Timeline.Id == timeline.Id) == true)
-        {
-            // If the backup is from after the branch, this makes the restore fail. Its writes are not this cluster's.
-            return target with { Timeline = own };
-        }
-
-        // The backup leads to its own timeline, and to those that continue its log after it.
-        var stored = StoredTimeline.Combine([StoredTimeline.Of(backup)], archives, keys, workFolder, cancellation);
-        stored.RemoveAll(other => other.Timeline.Id != timeline.Id && !other.Timeline.Contains(timeline.Id, backup.Index));
-        if (named is null && target.Index is { } index)
-        {
-            // A branch after the target makes no difference.
-            stored.RemoveAll(other => other.Timeline.Id != timeline.Id && other.Timeline.Contains(timeline.Id, index));
-        }
-
-        return target with
-        {
-            Timeline = Choose(stored, string.Join(" and ", archives)),
-        };
+        var followed = _chosen ?? (backup?.Timeline is null ? null : ChooseAfter(backup, backup.Timeline, target, cancellation));
+        var ofLog = BackupName.Select(_backups, (followed ?? backup?.Timeline)?.Log ?? []).Where(name => name.Timeline is not null);
+        return target with { Timeline = followed, Backups = [.. ofLog.Select(name => (name.Index, name.CompleteAtMs))] };
     }
 
     /// <summary>Checks that a backup which is not rolled forward belongs to the timeline that the operator has named, if any.</summary>
@@ -148,6 +129,26 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
                 $"The timeline {one.Timeline} descends from {named}, which --timeline names. Its writes were not restored."
             )
         );
+    }
+
+    private Timeline ChooseAfter(BackupDescription backup, Timeline timeline, PointInTimeTarget target, CancellationToken cancellation)
+    {
+        if (named is null && own?.Parts.Any(part => part.Timeline.Id == timeline.Id) == true)
+        {
+            // If the backup is from after the branch, this makes the restore fail. Its writes are not this cluster's.
+            return own;
+        }
+
+        // The backup leads to its own timeline, and to those that continue its log after it.
+        var stored = StoredTimeline.Combine([StoredTimeline.Of(backup)], archives, keys, workFolder, cancellation);
+        stored.RemoveAll(other => other.Timeline.Id != timeline.Id && !other.Timeline.Contains(timeline.Id, backup.Index));
+        if (named is null && target.Index is { } index)
+        {
+            // A branch after the target makes no difference.
+            stored.RemoveAll(other => other.Timeline.Id != timeline.Id && other.Timeline.Contains(timeline.Id, index));
+        }
+
+        return Choose(stored, string.Join(" and ", archives));
     }
 
     private Timeline Choose(List<StoredTimeline> stored, string location)

@@ -26,7 +26,7 @@ internal sealed record EntryScope(string Lane)
         write.Operation switch
         {
             null => new(write.Lane),
-            UseSqliteOperation => All,
+            UseSqliteOperation or ResetTimeOperation => All,
             CreateDatabaseOperation { Name: var name } => databases.Contains(name) ? Cluster : Changing(name),
             DropDatabaseOperation { Name: var name } => databases.Contains(name) ? Changing(name) : Cluster,
             LoadDatabaseOperation load => Cluster with { Others = [load.Name, load.Staging] },

@@ -52,6 +52,7 @@ namespace DistDb.Node.Commands;
 ///            22 raise an alarm: name: text, compared at: signed, since: signed, reason: text
 ///            23 repair: name: text, compared at: signed, count, count x node: signed, count, count x mark: 8 bytes,
 ///               confirms a rejection: bool, has a keeper: bool, [log id: 8 bytes]
+///            24 reset the log's time
 /// arrival    id: 16 bytes, source: 16 bytes, tokens, count, count x operation 11
 /// tokens     count, count x (operation 5, time: signed)
 /// optional   has value: bool, [text]
@@ -103,6 +104,7 @@ internal static class LogCommandCodec
     private const byte OperationLoadWithOrigin = 21;
     private const byte OperationAlarm = 22;
     private const byte OperationRepair = 23;
+    private const byte OperationResetTime = 24;
     private const byte BatchHistory = 1;
     private const byte BatchRemembered = 2;
     private const byte BatchProtocol = 4;
@@ -365,6 +367,9 @@ internal static class LogCommandCodec
                 writer.WriteByte(OperationUseProtocol);
                 writer.WriteSigned(protocol.Version);
                 break;
+            case ResetTimeOperation:
+                writer.WriteByte(OperationResetTime);
+                break;
             case SetSchemaPolicyOperation set:
                 writer.WriteByte(OperationSetSchemaPolicy);
                 writer.WriteByte((byte)set.Policy);
@@ -555,6 +560,7 @@ internal static class LogCommandCodec
         {
             OperationPromote => new PromoteOperation(reader.ReadInt32()),
             OperationUseProtocol => new UseProtocolOperation(ReadProtocol(ref reader)),
+            OperationResetTime => new ResetTimeOperation(),
             OperationSetSchemaPolicy => new SetSchemaPolicyOperation((SchemaPolicy)reader.ReadByte()),
             OperationCompare => new CompareOperation(reader.ReadTexts(), reader.ReadBool()),
             OperationAlarm => new AlarmOperation(reader.ReadText(), reader.ReadSigned(), reader.ReadSigned(), reader.ReadText()),

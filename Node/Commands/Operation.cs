@@ -120,6 +120,15 @@ internal sealed record UseProtocolOperation(int Version) : Operation
     public override int Protocol => Version;
 }
 
+/// <summary>
+/// Takes the log's time back to the time of this entry, which the leader reads from the voters' clocks. An operator uses it after most
+/// clocks were ahead. It needs all lanes, because a write that was executed before it would bring the wrong time back.
+/// </summary>
+internal sealed record ResetTimeOperation : Operation
+{
+    public override int Protocol => ProtocolVersion.TimeResets;
+}
+
 /// <summary>Begins a new timeline, or records the ancestors of a cluster that starts from a backup (docs/adr/0057).</summary>
 /// <param name="Timeline">The cluster's timeline from this entry on.</param>
 /// <param name="Replaces">The id of the present timeline. The leader rejects the operation if the cluster has another one by now, because

@@ -50,6 +50,9 @@ internal static class ProtocolVersion
     /// <summary>Gate: a <see cref="ChangePurge"/> also deletes the expired results of writes with an idempotency key.</summary>
     public const int ResultPurges = Release07;
 
+    /// <summary>Gate: an entry can contain a <see cref="ResetTimeOperation"/>.</summary>
+    public const int TimeResets = Release07;
+
     /// <summary>Gate: the master adds the checksums to a file before it stages that file for a restore or import.</summary>
     public const int PageChecksums = Release07;
 }

@@ -28,7 +28,6 @@ internal sealed class DatabaseSet : IDisposable
     private readonly StagedDrafts _drafts;
     private readonly StagedFileLoader _loader;
     private readonly SqliteSelector _sqlite;
-    private long _lastTimeMs;
 
     // The cluster's last entry when the files were opened. Databases of earlier entries may have been dropped.
     private long _clusterOpenedAt;
@@ -42,7 +41,7 @@ internal sealed class DatabaseSet : IDisposable
         _loader = new(_databases, _list, _drafts);
         _sqlite = new(_databases, _list);
         ChangeNotifier = new(DiskAccount.RuntimeOf(folder));
-        Missing = new(_databases, _list, _snapshots, _drafts, NoteTime);
+        Missing = new(_databases, _list, _snapshots, _drafts, Time);
         Missing.Lost += (name, _) => ChangeNotifier.Notify(name);
     }
 
@@ -101,8 +100,11 @@ internal sealed class DatabaseSet : IDisposable
     /// <summary>The last entry that all files included when they were opened. Later entries must be applied.</summary>
     public long OpenedIndex { get; private set; }
 
-    /// <summary>The latest time of all committed entries, in milliseconds since 1970 UTC.</summary>
-    public long LastTimeMs => Interlocked.Read(ref _lastTimeMs);
+    /// <summary>The time of the committed entries.</summary>
+    public LogTime Time { get; } = new();
+
+    /// <summary>The latest time of all committed entries since the last reset, in milliseconds since 1970 UTC.</summary>
+    public long LastTimeMs => Time.Current.LastMs;
 
     /// <summary>The time of the last entry in the cluster's file, in milliseconds since 1970 UTC. Needs its lane.</summary>
     public long ClusterTimeMs => _databases.Cluster.AppliedTimeMs;
@@ -258,7 +260,7 @@ internal sealed class DatabaseSet : IDisposable
         }
 
         (OpenedIndex, _clusterOpenedAt) = (survey.Index, PositionOf(DatabaseName.Cluster));
-        Interlocked.Exchange(ref _lastTimeMs, survey.TimeMs);
+        Time.Current = survey.Time.Current;
         Marks.Load(ReadMark);
         Missing.EndExpecting();
         return survey.IsHistoryRenewed;
@@ -450,7 +452,7 @@ internal sealed class DatabaseSet : IDisposable
     public void Commit(EntryTransaction entry)
     {
         var (name, context) = (entry.Name, entry.Context);
-        NoteTime(context.TimeMs);
+        Time.Note(context.Index, context.TimeMs);
         switch (entry.Operation?.Operation)
         {
             case UseSqliteOperation use:
@@ -477,6 +479,10 @@ internal sealed class DatabaseSet : IDisposable
             case RepairOperation repair:
                 CommitFile(entry);
                 _list.SetRepaired(repair.Name, context.Index);
+                break;
+            case ResetTimeOperation:
+                CommitFile(entry);
+                Time.Current = (context.TimeMs, context.Index);
                 break;
             case MoveOperation move:
                 CommitFile(entry);
@@ -729,17 +735,9 @@ internal sealed class DatabaseSet : IDisposable
 
     private void Skip(string name, EntryContext entry)
     {
-        NoteTime(entry.TimeMs);
+        Time.Note(entry.Index, entry.TimeMs);
         _snapshots.Preserve(name, entry.Index, entry.TimeMs);
         _list.Advance(name, entry.Index);
-    }
-
-    private void NoteTime(long timeMs)
-    {
-        for (var known = LastTimeMs; known < timeMs; known = LastTimeMs)
-        {
-            Interlocked.CompareExchange(ref _lastTimeMs, timeMs, known);
-        }
     }
 
     /// <summary>Empties a write-ahead log that reads have made grow. The larger it is, the more of them are ended for that.</summary>

@@ -24,14 +24,8 @@ internal sealed record MissingFile(string Reason, string? QuarantineFolder)
 /// On disk, nothing marks them but the absence of the file. While the subfolder <c>outdated</c> exists, that is no sign of damage. A member
 /// that takes a database's name needs its lane, unless it only asks.
 /// </summary>
-/// <param name="noteTime">Receives the time of an installed copy's last entry, in milliseconds since 1970 UTC.</param>
-internal sealed class MissingDatabases(
-    DatabaseCache databases,
-    DatabaseList list,
-    OpenPins snapshots,
-    StagedDrafts drafts,
-    Action<long> noteTime
-)
+/// <param name="time">Receives the time of an installed copy's last entry.</param>
+internal sealed class MissingDatabases(DatabaseCache databases, DatabaseList list, OpenPins snapshots, StagedDrafts drafts, LogTime time)
 {
     private readonly Lock _deleting = new();
     private volatile string? _installing;
@@ -128,7 +122,7 @@ internal sealed class MissingDatabases(
     public void InstallCurrent(string name, string closedFile, long timeMs)
     {
         databases.Add(name, closedFile);
-        noteTime(timeMs);
+        time.Note(list.PositionOf(name), timeMs);
         list.SetSynced(name, list.PositionOf(name));
     }
 
@@ -150,7 +144,7 @@ internal sealed class MissingDatabases(
             if (isInstalled = lease.AppliedIndex >= list.CreationOf(name) && tryCatchUp())
             {
                 // This node has not executed the copy's entries. As the leader, it could otherwise give the next one an earlier time.
-                noteTime(lease.Writer.AppliedTimeMs);
+                time.Note(lease.AppliedIndex, lease.Writer.AppliedTimeMs);
                 DatabaseFile.FlushLog(databases.PathOf(name));
                 list.SetPosition(name, lease.AppliedIndex);
                 list.SetSynced(name, lease.AppliedIndex);

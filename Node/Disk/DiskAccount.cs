@@ -67,10 +67,18 @@ internal sealed class DiskAccount : IDisposable
                     _owner,
                     _freeBytes - _unmeasuredBytes - _owedBytes,
                     Math.Min(ReserveBytesMax, _capacityBytes / 8),
-                    IsStalled: _stalledAt is { } at && Runtime.Time.GetElapsedTime(at) < _stallDuration
+                    IsStalled: _stalledAt is { } at && Runtime.Time.GetElapsedTime(at) < _stallDuration,
+                    KeptBytes
                 );
             }
         }
+    }
+
+    /// <inheritdoc cref="DiskRoom.KeptBytes"/>
+    public long KeptBytes
+    {
+        get => Interlocked.Read(ref field);
+        set => Interlocked.Exchange(ref field, value);
     }
 
     /// <summary>The size of the disk; <see cref="DiskRoom.UnknownBytes"/> if it is unknown.</summary>

@@ -8,7 +8,8 @@ namespace DistDb.Node.Disk;
 /// <param name="FreeBytes">The free bytes, without those that checkpoints will need. Negative if another program has taken these.</param>
 /// <param name="ReserveBytes">The bytes that new data must leave free.</param>
 /// <param name="IsStalled">Whether committed entries wait for room.</param>
-internal readonly record struct DiskRoom(string Owner, long FreeBytes, long ReserveBytes, bool IsStalled = false)
+/// <param name="KeptBytes">The bytes that new data must leave free in addition, for the backup that prunes the archive.</param>
+internal readonly record struct DiskRoom(string Owner, long FreeBytes, long ReserveBytes, bool IsStalled = false, long KeptBytes = 0)
 {
     /// <summary>The free bytes of a disk that cannot be measured: far more than any disk has, and far from an overflow.</summary>
     public const long UnknownBytes = 1L << 60;
@@ -22,6 +23,9 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
     /// <summary>Whether writes that add data are refused.</summary>
     public bool IsFull => BytesFor(DiskUse.Write) <= 0;
 
+    /// <summary>Whether new data may take at most three more reserves.</summary>
+    public bool IsNearlyFull => FreeBytes - KeptBytes <= NearlyFullReserves * ReserveBytes;
+
     /// <summary>The bytes that a use may take; zero or negative for none.</summary>
     /// <param name="use">The use.</param>
     /// <param name="spentBytes">What the write needs in total. A large write must leave more free than a small one. Otherwise, a write
@@ -31,7 +35,7 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
         {
             <= DiskUse.Cleanup when IsStalled => 0,
             DiskUse.Temporary => FreeBytes - (2 * ReserveBytes),
-            DiskUse.Write => FreeBytes - ReserveBytes - Math.Min(spentBytes, ReserveBytes / 2),
+            DiskUse.Write => FreeBytes - ReserveBytes - KeptBytes - Math.Min(spentBytes, ReserveBytes / 2),
             DiskUse.Cleanup => FreeBytes - (ReserveBytes / 2),
             DiskUse.Replay => FreeBytes - (ReserveBytes / 4),
             DiskUse.Log => FreeBytes - (ReserveBytes / 8),
@@ -50,7 +54,12 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
             !IsKnown ? $"The disk of {Owner} is full."
             : neededBytes <= allowedBytes || IsStalled ? $"{free}, and has no room for this."
             : $"{free}. This needs at least {Format(neededBytes)}, and must leave {Format(FreeBytes - allowedBytes)}.";
-        return new(message, use, neededBytes);
+        var isKept = use == DiskUse.Write && !IsStalled && neededBytes > allowedBytes && neededBytes <= allowedBytes + KeptBytes;
+        return new(
+            isKept ? $"{message} That room is for the next backup, without which the archive cannot shrink." : message,
+            use,
+            neededBytes
+        );
     }
 
     /// <summary>The error for a statement if the temporary files of all statements have used up their half of the room.</summary>

@@ -118,6 +118,13 @@ internal sealed class DiskScope : IDisposable
     public bool TryFindRoom(DiskAccount disk) =>
         (Use == DiskUse.Essential && disk.TryShedBallast(isEssential: true)) || (Waits && disk.TryWait()) || Refuse(disk, newBytes: 0);
 
+    /// <summary>Sets <see cref="Refusal"/>, unless the work has been refused already. Returns false.</summary>
+    public bool Refuse(DiskFullException refusal)
+    {
+        Refusal = IsOutermost ? refusal : Refusal ?? refusal;
+        return false;
+    }
+
     public void Dispose() => _current = _outer;
 
     /// <summary>
@@ -136,11 +143,5 @@ internal sealed class DiskScope : IDisposable
         var room = disk.Measure();
         var taken = IsOutermost ? 0 : TakenBytes;
         return Refuse((room with { FreeBytes = room.FreeBytes + taken }).Refuse(Use, taken + newBytes));
-    }
-
-    private bool Refuse(DiskFullException refusal)
-    {
-        Refusal = IsOutermost ? refusal : Refusal ?? refusal;
-        return false;
     }
 }

@@ -224,6 +224,9 @@ internal sealed class ClusterNode : IHostedService, IDisposable
     /// <inheritdoc cref="RepairCoordinator.KeptIndexOf"/>
     public Func<string, long> KeptIndexOf => _replica.Repair.KeptIndexOf;
 
+    /// <summary>The entry that has last reset the log's time; 0 if there is none.</summary>
+    public long TimeResetIndex => _replica.Databases.Time.Current.ResetIndex;
+
     public ReadBarrier Barrier => _replica.Barrier;
 
     public ReadService Reads { get; }

@@ -78,7 +78,7 @@ internal sealed partial class DiskMonitor(
     {
         // The leader subtracts the entries after that one, so those that are being applied must not count here too.
         var room = disk.Room;
-        return new(room.FreeBytes + disk.UncommittedBytes, room.ReserveBytes, room.IsStalled, applied);
+        return new(room.FreeBytes + disk.UncommittedBytes, room.ReserveBytes, room.IsStalled, applied, room.KeptBytes);
     }
 
     /// <summary>Why this node cannot take a client's write, or null. The write might be committed, but this node could not tell.</summary>
@@ -115,7 +115,7 @@ internal sealed partial class DiskMonitor(
             .ElementAtOrDefault(needed - 1);
 
         // A large entry can stall a disk that is far from full, and may fit once the write-ahead logs are truncated.
-        var releases = (room.IsStalled || room.FreeBytes <= DiskRoom.NearlyFullReserves * room.ReserveBytes) && now >= _releaseAtMs;
+        var releases = (room.IsStalled || room.IsNearlyFull) && now >= _releaseAtMs;
         _releaseAtMs = releases ? now + ReleaseIntervalMs : _releaseAtMs;
         return releases;
     }
@@ -142,7 +142,7 @@ internal sealed partial class DiskMonitor(
         }
 
         (_logged, _loggedWasTrueAtMs) = (state, now);
-        var (free, reserve) = (DiskRoom.Format(room.FreeBytes), DiskRoom.Format(room.ReserveBytes));
+        var (free, reserve) = (DiskRoom.Format(room.FreeBytes), DiskRoom.Format(room.ReserveBytes + room.KeptBytes));
         switch (state)
         {
             case State.Stalled:

@@ -132,7 +132,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 runtime
             );
             Verifier = new(Id, options.Maintenance, Databases, Position, local, verifications, runtime, logger);
-            Clock = new(Id, Directory, transport, time);
+            Clock = new(Id, Directory, transport, Databases.Time, time);
             Timelines = new(Applied, Log, Position, Raft, Pending, Timeouts, Clock, runtime, logger);
             Archiver = options.Log.Archive is { } archive
                 ? new(folder, archive, Log, Databases, FindArchivable, Timelines, runtime, logger)
@@ -245,7 +245,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
                 Send
             );
             Writes = new(Log, queue, Scheduler, lockTable, resumptions, Send, Authority, Disks, _retention);
-            var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks);
+            var admission = new WriteAdmission(Id, Databases, Raft, Applied, Authority, Damage, Disks, Archiver?.Room, Clock);
             var batches = new BatchExecutor(
                 Databases,
                 Raft,
@@ -471,6 +471,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
     /// <param name="isUpToDate">Whether this node knows a leader, and has nearly caught up.</param>
     public void Sweep(bool isUpToDate)
     {
+        Archiver?.Room.Sweep();
         if (Disks.Sweep(() => Log.LastIndex))
         {
             Scheduler.Compact(Databases.OpenNames);

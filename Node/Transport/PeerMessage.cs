@@ -123,10 +123,10 @@ internal sealed record MarkReport(string Database, LogIndex AsOf, LogIndex Since
 internal readonly record struct Holdings(LogIndex Committed, LogIndex Last, int MissingCount);
 
 /// <summary>A node's <see cref="DiskRoom"/> after it had applied an entry.</summary>
-internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bool IsStalled, LogIndex Applied)
+internal readonly record struct DiskReport(long FreeBytes, long ReserveBytes, bool IsStalled, LogIndex Applied, long KeptBytes = 0)
 {
     /// <summary>The room of the node that has sent it.</summary>
-    public DiskRoom ToRoom(NodeId node) => new($"node {node}", FreeBytes, ReserveBytes, IsStalled);
+    public DiskRoom ToRoom(NodeId node) => new($"node {node}", FreeBytes, ReserveBytes, IsStalled, KeptBytes);
 }
 
 /// <summary>Requests a snapshot of a file.</summary>

@@ -101,6 +101,7 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Disk.ReserveBytes);
                 writer.WriteBool(m.Disk.IsStalled);
                 writer.WriteSigned(m.Disk.Applied.Value);
+                writer.WriteSigned(m.Disk.KeptBytes);
                 writer.WriteTexts(m.Suspects);
                 writer.WriteSigned(m.Holdings.Committed.Value);
                 writer.WriteSigned(m.Holdings.Last.Value);
@@ -598,7 +599,7 @@ internal static class PeerMessageCodec
                     reader.ReadSigned(),
                     reader.ReadInt32(),
                     reader.ReadBytes(),
-                    new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool(), ReadIndex(ref reader))
+                    new(reader.ReadSigned(), reader.ReadSigned(), reader.ReadBool(), ReadIndex(ref reader), reader.ReadSigned())
                 )
                 {
                     Suspects = reader.ReadTexts(),

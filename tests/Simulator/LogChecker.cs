@@ -62,6 +62,11 @@ internal sealed class LogChecker(RandomCluster cluster)
 
     private void Check(Entry entry, WriteBatch batch)
     {
+        if (batch.Writes is [{ Command.Operation: ResetTimeOperation }])
+        {
+            _timesMs.Clear();
+        }
+
         foreach (var write in batch.Writes.Select(logged => logged.Command).Where(write => write.Id != default))
         {
             if (!_committed.TryAdd(write.Id, entry.Term))

@@ -47,7 +47,7 @@ internal sealed class RandomCommands(int seed)
     public TokenRole Role() => (TokenRole)(1 + Next(4));
 
     public Operation Operation() =>
-        Next(16) switch
+        Next(17) switch
         {
             0 => new PromoteOperation(Next(100)),
             1 => new CompareOperation([Text(), Text()], Next(2) == 0),
@@ -91,6 +91,7 @@ internal sealed class RandomCommands(int seed)
                 ConfirmsRejection = Next(2) == 0,
                 Keeper = Next(2) == 0 ? null : (ulong)Long(),
             },
+            15 => new ResetTimeOperation(),
             _ => new RevokeTokenOperation(Text()),
         };
 

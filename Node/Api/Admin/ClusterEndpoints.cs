@@ -11,7 +11,8 @@ namespace DistDb.Node.Api.Admin;
 
 /// <summary>
 /// <c>POST /cluster/promote</c>, <c>GET /cluster/members</c>, <c>POST /cluster/members</c>, <c>DELETE /cluster/members/{id}</c>, <c>POST
-/// /cluster/verify</c> and <c>/cluster/settings</c>. Any node accepts them and forwards changes to the leader.
+/// /cluster/verify</c>, <c>POST /cluster/reset-time</c> and <c>/cluster/settings</c>. Any node accepts them and forwards changes to the
+/// leader.
 /// </summary>
 internal static class ClusterEndpoints
 {
@@ -24,6 +25,7 @@ internal static class ClusterEndpoints
             .Needs(TokenRole.Read);
         cluster.MapPost("/members", UpdateAsync).Needs(TokenRole.Admin);
         cluster.MapDelete("/members/{id:int}", RemoveAsync).Needs(TokenRole.Admin);
+        cluster.MapPost("/reset-time", ResetTimeAsync).Needs(TokenRole.Admin);
         cluster.MapPost("/verify", VerifyAsync).Needs(TokenRole.Admin);
         cluster
             .MapGet("/settings", (ClusterTopology topology) =>
@@ -41,6 +43,11 @@ internal static class ClusterEndpoints
             index => Results.Json(new PromoteAnswer(request.Id, index.Value, topology.Self.Value), ApiJsonContext.Default.PromoteAnswer)
         );
     }
+
+    private static async Task<IResult> ResetTimeAsync(HttpContext context, WriteService writes) =>
+        Answer(await writes.SubmitAsync(new ResetTimeOperation(), ClientAccess.Of(context).BeginChange(), context.RequestAborted), index =>
+            Results.Json(new ResetTimeAnswer(index.Value), ApiJsonContext.Default.ResetTimeAnswer)
+        );
 
     private static async Task<IResult> UpdateAsync(HttpContext context, MemberChanges memberChanges, StatusBuilder status)
     {

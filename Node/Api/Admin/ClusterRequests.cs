@@ -27,6 +27,10 @@ internal sealed record MemberAnswer(int Id, string Address, string Role, string 
 /// <param name="Node">The node that responds.</param>
 internal sealed record PromoteAnswer(int Master, long Index, int Node);
 
+/// <summary>The response of <c>POST /cluster/reset-time</c>.</summary>
+/// <param name="Index">The log entry from which the times are correct again.</param>
+internal sealed record ResetTimeAnswer(long Index);
+
 /// <summary>The cluster's settings: the body of <c>PUT /cluster/settings</c> and the response of <c>GET /cluster/settings</c>.</summary>
 /// <param name="SchemaChanges">Which nodes accept schema changes: <c>master</c> or <c>forward</c> (all nodes).</param>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]

@@ -68,7 +68,7 @@ internal static class ClusterDiagnosis
     private static readonly TimeSpan _clockSkewMax = TimeSpan.FromSeconds(5);
 
     /// <summary>The log's time recovers from a smaller error by itself, within about as long.</summary>
-    private const double LogAheadSecondsMax = 60;
+    private const double LogAheadSecondsMax = Database.LogTime.LeadMaxMs / 1000;
 
     /// <summary>Enough time to replace a certificate or a token.</summary>
     private static readonly TimeSpan _validityMin = TimeSpan.FromDays(7);
@@ -280,11 +280,14 @@ internal static class ClusterDiagnosis
                     $"waits for room on its disk, which has {DiskRoom.Format(free ?? 0)} free",
                 { DiskFreeBytes: { } free } when free <= node.Machine.DiskReserveBytes =>
                     $"has only {DiskRoom.Format(free)} free, and no room for writes that add data",
+                { DiskFreeBytes: { } free } when free <= node.Machine.DiskReserveBytes + node.Machine.DiskKeptBytes =>
+                    $"has only {DiskRoom.Format(free)} free, which its next backup needs, because its archive has taken the rest",
                 _ => null,
             };
 
         string? DescribeLow(MachineStatus? machine) =>
-            machine is { DiskFreeBytes: { } free } && free < (DiskRoom.NearlyFullReserves * machine.DiskReserveBytes) + databaseBytes
+            machine is { DiskFreeBytes: { } free }
+            && free < (DiskRoom.NearlyFullReserves * machine.DiskReserveBytes) + Math.Max(databaseBytes, machine.DiskKeptBytes)
                 ? $"has only {DiskRoom.Format(free)} free"
                 : null;
     }
@@ -343,7 +346,7 @@ internal static class ClusterDiagnosis
                 ProblemKind.LogTimeAhead,
                 Text($"The log's time is {seconds:0} s ahead of the clocks. ")
                     + "So CURRENT_TIMESTAMP is wrong, and you cannot restore to a recent time.",
-                "Correct the clocks if they are behind. Otherwise, wait that long, or start a new cluster from a new backup."
+                "Correct the clocks if they are behind. Otherwise, run distdb reset-time."
             )
             : new("clocks", Ok: true, "", null);
 

@@ -43,9 +43,10 @@ internal sealed class MachineMonitor(
             {
                 DiskFreeBytes = room.IsKnown ? Math.Max(0, room.FreeBytes) : null,
                 DiskReserveBytes = room.ReserveBytes,
+                DiskKeptBytes = room.KeptBytes,
                 IsDiskStalled = room.IsStalled,
                 IsDiskHanging = view.IsDiskHanging,
-                LogAheadS = view.LogAhead.TotalSeconds,
+                LogAheadS = monitor.LogLeadMs / 1000.0,
                 Time = time.GetUtcNow(),
                 LogSyncMs = instruments.LogSyncMs,
                 TokenExpiresAt = FindTokenExpiry(time.GetUtcNow()),

@@ -15,6 +15,9 @@ internal sealed record MachineStatus
     /// <summary>The free bytes that the node keeps for its log. With less, it has no room for writes that add data.</summary>
     public long DiskReserveBytes { get; init; }
 
+    /// <summary>The free bytes that the node keeps for its next backup in addition, because its archive is on this disk.</summary>
+    public long DiskKeptBytes { get; init; }
+
     /// <summary>Whether the node waits for room to store or apply log entries.</summary>
     public bool IsDiskStalled { get; init; }
 

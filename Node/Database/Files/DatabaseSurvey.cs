@@ -20,8 +20,8 @@ internal sealed class DatabaseSurvey(
     /// <summary>The last entry that all files include.</summary>
     public long Index { get; private set; } = checkpoint.Index;
 
-    /// <summary>The latest time of all entries in the files, in milliseconds since 1970 UTC.</summary>
-    public long TimeMs { get; private set; } = checkpoint.TimeMs;
+    /// <summary>The time of the entries in the files.</summary>
+    public LogTime Time { get; } = new();
 
     /// <summary>Whether the query history was missing, and was created again.</summary>
     public bool IsHistoryRenewed { get; private set; }
@@ -36,6 +36,9 @@ internal sealed class DatabaseSurvey(
         var cluster = databases.Cluster;
         var registered = cluster.Cluster!.Registry.Read();
         list.Reset(registered, cluster.AppliedIndex);
+        Time.Current = (0, cluster.Cluster.TimeResetIndex);
+        Time.Note(checkpoint.Index, checkpoint.TimeMs);
+
         // If a file is damaged, this tells how new its replacement must be.
         foreach (var (name, synced) in checkpoint.Positions.Where(file => list.HasFile(file.Key)))
         {
@@ -96,7 +99,9 @@ internal sealed class DatabaseSurvey(
         {
             (IsHistoryRenewed, Index) = (true, Math.Min(Index, baseIndex));
             // Otherwise the next start would take the new file for an old copy, or skip the entries that it lacks.
-            new CheckpointFile(Index, TimeMs, new Dictionary<string, long>(checkpoint.Positions) { [name] = 0 }).Write(databases.Folder);
+            new CheckpointFile(Index, Time.Current.LastMs, new Dictionary<string, long>(checkpoint.Positions) { [name] = 0 }).Write(
+                databases.Folder
+            );
         }
 
         databases.Create(name, entry: null);
@@ -127,7 +132,7 @@ internal sealed class DatabaseSurvey(
             throw DatabaseFile.TooOld(databases.PathOf(name), synced);
         }
 
-        TimeMs = Math.Max(TimeMs, position.TimeMs);
+        Time.Note(position.Index, position.TimeMs);
         list.SetPosition(name, position.Index);
         if (isKnown || position.Index <= checkpoint.Index)
         {

@@ -62,6 +62,9 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     /// <summary>The <see cref="ProtocolVersion"/> that the cluster uses.</summary>
     public int Protocol { get; private set; } = ProtocolVersion.Unmarked;
 
+    /// <summary>The last entry with a <see cref="ResetTimeOperation"/>; 0 if there is none.</summary>
+    public long TimeResetIndex { get; private set; }
+
     /// <summary>The list of databases.</summary>
     public DatabaseRegistry Registry { get; } = new(connection);
 
@@ -114,6 +117,8 @@ internal sealed class ClusterState(Connection connection) : IDisposable
     public void SetMaster(int node) => Set("master", value => value.Bind(2, node));
 
     public void SetSchemaPolicy(SchemaPolicy policy) => Set("schema_changes", value => value.Bind(2, (long)policy));
+
+    public void SetTimeReset(long index) => Set("time_reset", value => value.Bind(2, index));
 
     /// <summary>Ignores a version that is not newer, so that a recovery cannot lower the cluster's version.</summary>
     public void RaiseProtocol(int version)
@@ -169,7 +174,8 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         using var read = connection.CreateInternal(
             """
             SELECT max(value) FILTER (WHERE name = 'id'), max(value) FILTER (WHERE name = 'master'),
-                max(value) FILTER (WHERE name = 'schema_changes'), max(value) FILTER (WHERE name = 'protocol')
+                max(value) FILTER (WHERE name = 'schema_changes'), max(value) FILTER (WHERE name = 'protocol'),
+                max(value) FILTER (WHERE name = 'time_reset')
             FROM _distdb_settings
             """
         );
@@ -178,6 +184,7 @@ internal sealed class ClusterState(Connection connection) : IDisposable
         MasterNode = (int)read.Integer(1);
         SchemaPolicy = (SchemaPolicy)read.Integer(2);
         Protocol = read.IsNull(3) ? ProtocolVersion.Unmarked : (int)read.Integer(3);
+        TimeResetIndex = read.Integer(4);
         _hasChanged = false;
     }
 }

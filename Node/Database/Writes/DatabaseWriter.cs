@@ -161,9 +161,6 @@ internal sealed class DatabaseWriter : IDisposable
     /// <summary>Whether the open entry creates the database. No entry creates <c>main</c>.</summary>
     private bool IsCreatedByEntry => _previousIndex == 0 && System.IO.Path.GetFileNameWithoutExtension(Path) != DatabaseName.Main.Value;
 
-    /// <summary>No write in the content has a later time than this, in milliseconds since 1970 UTC.</summary>
-    private long ContentTimeMs => _executed.Count > 0 ? _entry.TimeMs : AppliedTimeMs;
-
     /// <summary>Opens a database file, and creates it if necessary. The file is a normal SQLite database.</summary>
     /// <exception cref="StorageFailedException">The file cannot be opened, or is not a database.</exception>
     /// <param name="path">The file. The query history and the cluster's file are recognized by their names.</param>
@@ -212,6 +209,11 @@ internal sealed class DatabaseWriter : IDisposable
         _changeLog.HasChanges = false;
         try
         {
+            if (entry.TimeMs < AppliedTimeMs && entry.Protocol >= ProtocolVersion.TimeResets)
+            {
+                MoveRecordsBack(entry.TimeMs);
+            }
+
             _changeLog.Begin(_entry, _previousIndex, HasContent);
         }
         catch (StorageFailedException)
@@ -761,7 +763,8 @@ internal sealed class DatabaseWriter : IDisposable
         );
         _statements.BeginTransaction(transaction.Rules.WithoutForeignKeys);
         var isNewContent = transaction.MustCompare || HasEntry || AppliedIndex > transaction.Position;
-        var failure = isNewContent ? _steps.Compare(transaction, ContentTimeMs, rights, limit) : _steps.Repeat(transaction, rights);
+        var contentTimeMs = _executed.Count > 0 ? _entry.TimeMs : Math.Min(AppliedTimeMs, rights.LogTimeMs ?? long.MaxValue);
+        var failure = isNewContent ? _steps.Compare(transaction, contentTimeMs, rights, limit) : _steps.Repeat(transaction, rights);
         transaction.Position = failure is null && !HasEntry ? Math.Max(transaction.Position, AppliedIndex) : transaction.Position;
         return failure;
     }
@@ -812,6 +815,19 @@ internal sealed class DatabaseWriter : IDisposable
         }
 
         _executed.AddRange(writes);
+    }
+
+    /// <summary>
+    /// After a reset of the log's time, gives the records from the future a new time. Otherwise they would not expire, and a full store of
+    /// idempotency keys would delete the newest keys first.
+    /// </summary>
+    private void MoveRecordsBack(long timeMs)
+    {
+        foreach (var table in (string[])["_distdb_requests", "_distdb_changes"])
+        {
+            using var update = _connection.CreateInternal($"UPDATE {table} SET time_ms = ?1 WHERE time_ms > ?1");
+            update.Bind(1, timeMs).Run();
+        }
     }
 
     private static void RequireValid(EntryContext entry, long previousIndex)

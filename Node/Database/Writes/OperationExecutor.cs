@@ -53,6 +53,9 @@ internal sealed class OperationExecutor(ClusterState state)
             case UseProtocolOperation { Version: var version }:
                 state.RaiseProtocol(version);
                 return null;
+            case ResetTimeOperation:
+                state.SetTimeReset(entry.Index);
+                return null;
             case SetTimelineOperation:
                 state.Lineage.Apply(operation);
                 return null;

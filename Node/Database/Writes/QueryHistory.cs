@@ -149,6 +149,13 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
                 continue;
             }
 
+            if (command.Operation is ResetTimeOperation)
+            {
+                // A row from the future would keep itself and all later ones from expiring.
+                using var update = connection.CreateInternal("UPDATE queries SET time = ?1 WHERE time > ?1");
+                update.Bind(1, time).Run();
+            }
+
             var (database, summary, query) = Describe(write);
             Insert(
                 entry,
@@ -168,7 +175,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
     private static bool IsOfClient(LoggedWrite write) =>
         write.Command.Operation switch
         {
-            RecordReadsOperation => true,
+            RecordReadsOperation or ResetTimeOperation => true,
             CreateDatabaseOperation create when DatabaseName.IsStaging(create.Name) => false,
             null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation => write.Command.Client is not null,
             _ => false,
@@ -195,6 +202,7 @@ internal sealed class QueryHistory(Connection connection) : IDisposable
                 $"CREATE DATABASE \"{name}\" TEMPLATE \"{template}\""
             ),
             LoadDatabaseOperation { Name: var name } => (name, new("RESTORE DATABASE", null), $"RESTORE DATABASE \"{name}\""),
+            ResetTimeOperation => (DatabaseName.HistoryQuery.Value, new("RESET TIME", null), "RESET TIME"),
             DropDatabaseOperation { Name: var name } => (name, new("DROP DATABASE", null), $"DROP DATABASE \"{name}\""),
             var operation => throw new System.Diagnostics.UnreachableException(operation.GetType().Name),
         };

@@ -25,6 +25,17 @@ internal readonly record struct WriteRights(bool MayChangeSchema, TokenRole Role
     /// <summary>Returns the current room of the fullest follower that must be able to apply it, or null.</summary>
     public Func<DiskRoom?>? FollowerRoom { get; init; }
 
+    /// <summary>
+    /// Counts its bytes in the log for the archive, and returns why they do not fit; null without an archive. The use is
+    /// <see cref="DiskUse.Write"/> or <see cref="DiskUse.Cleanup"/>.
+    /// </summary>
+    public Func<long, DiskUse, DiskFullException?>? TakeArchiveRoom { get; init; }
+
+    /// <summary>
+    /// <see cref="DatabaseSet.LastTimeMs"/>, or null. A transaction must not adopt a later time from a file that predates a reset.
+    /// </summary>
+    public long? LogTimeMs { get; init; }
+
     /// <summary>Ends its time limit early.</summary>
     public CancellationToken Interruption { get; init; }
 

@@ -53,6 +53,10 @@ internal sealed class WriteRoom(Connection connection, WriterTransaction transac
                 if (scope.TrySpend(connection.Disk, logBytes, logBytes))
                 {
                     Flush();
+                    if (!connection.WasRefused && rights.TakeArchiveRoom?.Invoke(logBytes, scope.Use) is { } refusal)
+                    {
+                        scope.Refuse(refusal);
+                    }
                 }
             }
         }

@@ -24,8 +24,13 @@ internal sealed class ClockSkewLimiter
     public const long DelayMaxMs = 3000;
 
     private readonly ConcurrentDictionary<NodeId, Reading> _readings = [];
-    private long _last;
     private long _lastAtMs;
+
+    /// <summary>The last result of <see cref="Next"/>; 0 if there is none.</summary>
+    public long LastMs { get; private set; }
+
+    /// <summary>Forgets the earlier results of <see cref="Next"/>, because the log's time was reset.</summary>
+    public void Forget() => LastMs = 0;
 
     /// <summary>Whether a node's clock has been reported. A node that stopped responding keeps its last reading.</summary>
     public bool Knows(NodeId peer) => _readings.ContainsKey(peer);
@@ -48,10 +53,10 @@ internal sealed class ClockSkewLimiter
     /// <param name="nowMs">This node's monotonic clock.</param>
     public long Next(long logMs, long ownMs, IReadOnlyCollection<NodeId> otherVoters, long nowMs)
     {
-        var slowed = _last + ((nowMs - _lastAtMs) / SlowDown);
-        _last = Math.Max(Math.Max(logMs, slowed), Median(logMs, ownMs, otherVoters, nowMs));
+        var slowed = LastMs + ((nowMs - _lastAtMs) / SlowDown);
+        LastMs = Math.Max(Math.Max(logMs, slowed), Median(logMs, ownMs, otherVoters, nowMs));
         _lastAtMs = nowMs;
-        return _last;
+        return LastMs;
     }
 
     /// <summary>

@@ -31,6 +31,7 @@ internal sealed partial class ChangeExpiry(
     // Nothing in a database expires before its time here, so idle files need not be opened in each round. That also holds for a new
     // database with the same name, because its records begin later. Only the running round uses this.
     private Dictionary<string, long> _expiresMs = [];
+    private long _resetIndex;
     private long _dueMs = runtime.Time.GetTickMs() + FirstDelayMs;
     private Task _running = Task.CompletedTask;
 
@@ -52,7 +53,9 @@ internal sealed partial class ChangeExpiry(
         // The agreed time, because a leader with a fast clock would delete changes that clients have yet to read.
         var (known, nowMs) = (_expiresMs, clock.Read(0));
         var expiredMs = Math.Max(0, nowMs - (long)ageMax.TotalMilliseconds);
-        _expiresMs = [];
+        var resetIndex = databases.Time.Current.ResetIndex;
+        known = resetIndex == _resetIndex ? known : [];
+        (_expiresMs, _resetIndex) = ([], resetIndex);
         foreach (var database in databases.Names.Where(name => !DatabaseName.IsStaging(name) && databases.RefusalToWrite(name) is null))
         {
             var expiresMs = known.GetValueOrDefault(database) is var last && last > nowMs ? last : await FindExpiryAsync(database, nowMs);
@@ -69,13 +72,21 @@ internal sealed partial class ChangeExpiry(
     }
 
     /// <returns>When the first record of a database expires, or one that is written now; null if it cannot be read now.</returns>
-    private async Task<long?> FindExpiryAsync(string database, long nowMs) =>
-        await changes.ReadOldestAsync(database) is { } oldest
-            ? Math.Min(
-                (oldest.ChangeMs ?? nowMs) + (long)ageMax.TotalMilliseconds,
-                (oldest.ResultMs ?? nowMs) + (long)DatabaseOptions.RequestRetention.TotalMilliseconds
-            )
-            : null;
+    private async Task<long?> FindExpiryAsync(string database, long nowMs)
+    {
+        if (await changes.ReadOldestAsync(database) is not { } oldest)
+        {
+            return null;
+        }
+
+        var (changeMs, resultMs) = (oldest.ChangeMs ?? nowMs, oldest.ResultMs ?? nowMs);
+
+        // Such a record predates a reset of the log's time. Any write gives it a new time, even a purge that deletes nothing.
+        var isOfFuture = Math.Max(changeMs, resultMs) > Math.Max(nowMs, databases.LastTimeMs) + LogTime.LeadMaxMs;
+        return isOfFuture
+            ? nowMs
+            : Math.Min(changeMs + (long)ageMax.TotalMilliseconds, resultMs + (long)DatabaseOptions.RequestRetention.TotalMilliseconds);
+    }
 
     [LoggerMessage(
         EventId = 482,

@@ -31,7 +31,7 @@ internal sealed partial class LogArchiving : IDisposable
 
     // Null for an object store, which cannot be mistaken for a directory on the node's own disk.
     private readonly LocationMemory? _memory;
-    private bool _isRemembered;
+    private bool _hasVanished;
     private volatile FailureStatus? _writeFailure;
     private volatile FailureStatus? _uploadFailure;
     private volatile FailureStatus? _checkFailure;
@@ -55,6 +55,7 @@ internal sealed partial class LogArchiving : IDisposable
 
         // The archive may be on the node's disk.
         _disk = DiskAccount.Open(options.Folder, "the archive", runtime);
+        Room = new(options, storage, databases, _disk);
         _archiver = new(options, self, storage, findLast, () => _check.Timeline, index => databases.FingerprintAt(index.Value), time)
         {
             Began = first =>
@@ -92,6 +93,9 @@ internal sealed partial class LogArchiving : IDisposable
         }
     }
 
+    /// <summary>Keeps room for the backup that prunes the archive.</summary>
+    public ArchiveRoom Room { get; }
+
     /// <inheritdoc cref="LogArchiver.ArchivedIndex"/>
     public LogIndex ArchivedIndex => _archiver.ArchivedIndex;
 
@@ -124,7 +128,9 @@ internal sealed partial class LogArchiving : IDisposable
             {
                 await ConfirmEndAsync(cancellationToken);
                 await CheckAsync(_archiver.IsDue, cancellationToken);
+                var takenBytes = Room.TakenBytes;
                 Sweep(isLast: false);
+                Room.Measure(takenBytes);
                 if (uploading.IsFaulted)
                 {
                     // An internal error, which stops the node.
@@ -208,12 +214,10 @@ internal sealed partial class LogArchiving : IDisposable
 
         try
         {
-            if (_memory is not null && !_isRemembered)
-            {
-                var hasFiles = Directory.Exists(_options.Folder) && Directory.EnumerateFiles(_options.Folder).Any();
-                _memory.Observe(hasFiles);
-                _isRemembered = hasFiles;
-            }
+            // A share can also be unmounted while the node runs, which leaves an empty directory on the node's own disk.
+            _hasVanished = true;
+            _memory?.Observe(hasFiles: Directory.Exists(_options.Folder) && Directory.EnumerateFiles(_options.Folder).Any());
+            _hasVanished = false;
 
             await _check.RunAsync(cancellationToken);
             (_checkFailure, _isChecking) = (FailureStatus.Resolve(_checkFailure), _check.Timeline is null);
@@ -233,8 +237,11 @@ internal sealed partial class LogArchiving : IDisposable
     /// <summary>The archive may grow as long as the databases may. After that, the log keeps the few entries that still come.</summary>
     private void Sweep(bool isLast)
     {
-        using var scope = new DiskScope(DiskUse.Write);
-        _archiver.Sweep(isLast);
+        if (!_hasVanished)
+        {
+            using var scope = new DiskScope(DiskUse.Write);
+            _archiver.Sweep(isLast);
+        }
     }
 
     [LoggerMessage(

@@ -126,15 +126,15 @@ internal sealed class ChangeReader(
             return null;
         }
 
-        var (oldest, _) = await guard.ReadAsync<OldestRecords>(
+        var (oldest, _) = await guard.ReadAsync(
             database,
             copy: null,
             readers => readers.ReadOldestAsync(),
-            _ => OldestRecords.Unknown,
+            refuse: _ => null,
             goesOn: _ => false,
             CancellationToken.None
         );
-        return ReferenceEquals(oldest, OldestRecords.Unknown) ? null : oldest;
+        return oldest;
     }
 
     private static Failure ChangesOff() => new(FailureCode.Conflict, "The change feed is disabled: the nodes run with --changes-bytes 0.");

@@ -39,7 +39,7 @@ internal sealed class ReadGuard(
         string database,
         DatabaseLease? copy,
         Func<ReadPool, Task<T>> read,
-        Func<Failure, T> refuse,
+        Func<Failure, T?> refuse,
         Func<T, bool> goesOn,
         CancellationToken cancellationToken
     )

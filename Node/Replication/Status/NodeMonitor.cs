@@ -19,7 +19,6 @@ internal sealed class NodeMonitor(
         {
             Role = replica.Raft.Leadership.Role,
             Term = replica.Raft.Leadership.Term,
-            LogAhead = replica.Clock.MeasureLead(replica.Databases.LastTimeMs),
             CommitIndex = replica.Raft.CommitIndex,
             AppliedIndex = replica.Position.Applied,
             ReachedIndex = replica.Scheduler.Reached,
@@ -43,6 +42,9 @@ internal sealed class NodeMonitor(
             DiskRoom = replica.Disks.Room,
             IsDiskHanging = replica.Disks.IsHanging,
         };
+
+    /// <inheritdoc cref="EntryClock.LeadMs"/>
+    public long LogLeadMs => replica.Clock.LeadMs;
 
     /// <summary>Reads the size of this node's files. It is no part of the <see cref="View"/>, because it asks the file system.</summary>
     public StorageView MeasureStorage() => replica.Files.Measure(replica.Log, replica.Databases);

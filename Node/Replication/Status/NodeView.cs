@@ -16,9 +16,6 @@ internal sealed record NodeView
     /// <summary>The node's role in Raft.</summary>
     public required Role Role { get; init; }
 
-    /// <inheritdoc cref="Writes.EntryClock.MeasureLead"/>
-    public TimeSpan LogAhead { get; init; }
-
     /// <summary>The current term.</summary>
     public required Term Term { get; init; }
 

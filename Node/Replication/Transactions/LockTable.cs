@@ -149,10 +149,7 @@ internal sealed class LockTable(
                 return;
             }
 
-            (next.Grant, next.RepliedAt) = (
-                new(new(databases.PositionOf(database)), clock.Next(databases.LastTimeMs)),
-                time.GetTimestamp()
-            );
+            (next.Grant, next.RepliedAt) = (new(new(databases.PositionOf(database)), clock.Next()), time.GetTimestamp());
             instruments.LockGranted();
             if (next.IsResumed)
             {

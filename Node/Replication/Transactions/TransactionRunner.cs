@@ -347,6 +347,7 @@ internal sealed class TransactionRunner(
             ResultMemory = rows,
             KeepsDamaged = damage.KeepsDamaged,
             FollowerRoom = () => disks.FollowerRoom,
+            LogTimeMs = databases.LastTimeMs,
             Interruption = interruption,
         };
         var limit = journal.Predecessor is not null && request.Deadline.Remaining > _inGroupMax ? _inGroupMax : request.Deadline.Remaining;

@@ -150,7 +150,7 @@ internal sealed class BatchExecutor(
                 Id = new(directory.Self.Value, 0, 0),
                 Operation = new CreateDatabaseOperation(DatabaseName.RestoreMarker, IfNotExists: true),
             };
-            command = new WriteBatch(clock.Next(databases.LastTimeMs), 0, [new(create, default)])
+            command = new WriteBatch(clock.Next(), 0, [new(create, default)])
             {
                 Scope = scope = EntryScope.Of(create, databases.Names),
                 Previous = databases.PositionOf(DatabaseName.Cluster),
@@ -171,7 +171,10 @@ internal sealed class BatchExecutor(
         foreach (var commit in candidates.Select(write => write.Command.Commit).OfType<CommitRequest>())
         {
             var timeMs = commit.Context.TimeMs;
-            earliestMs = timeMs > earliestMs && (commit.Lock is not null || clock.IsPlausible(timeMs)) ? timeMs : earliestMs;
+            if (timeMs > earliestMs && (commit.Lock is null ? clock.IsPlausible(timeMs) : clock.MayBeGranted(timeMs)))
+            {
+                earliestMs = timeMs;
+            }
         }
 
         return earliestMs;
@@ -185,7 +188,7 @@ internal sealed class BatchExecutor(
     private EntryContext NewContext(List<QueuedWrite> candidates) =>
         new(
             raft.CommitIndex.Next.Value,
-            clock.Next(FindEarliestTime(candidates)),
+            candidates[0].Command.Operation is ResetTimeOperation ? clock.ResetMs : clock.Next(FindEarliestTime(candidates)),
             _seeds.Next(),
             disks.Scale(options.Writes.ChangesBytesMax),
             disks.RememberedBytesMax,

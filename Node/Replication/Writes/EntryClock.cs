@@ -1,3 +1,4 @@
+using DistDb.Node.Database;
 using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Members;
@@ -6,7 +7,7 @@ using DistDb.Node.Transport;
 namespace DistDb.Node.Replication.Writes;
 
 /// <summary>The time of new log entries: the median of the voters' clocks (<see cref="ClockSkewLimiter"/>).</summary>
-internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTransport transport, TimeProvider time)
+internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTransport transport, LogTime log, TimeProvider time)
 {
     /// <summary>
     /// The results of <see cref="Read"/> on two sound nodes differ by at most this, because they hear the clocks with delays.
@@ -15,17 +16,27 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
 
     private readonly ClockSkewLimiter _clocks = new();
     private readonly Lock _lock = new();
+    private long _resetIndex;
+
+    /// <summary>The milliseconds by which the log's time is ahead of the voters' clocks; 0 if it is not.</summary>
+    public long LeadMs => Math.Max(0, log.Current.LastMs - ResetMs);
+
+    /// <summary>
+    /// The time to which the log is reset, in milliseconds since 1970 UTC. Of several possible medians, it is the latest.
+    /// </summary>
+    public long ResetMs => Median(log.Current.LastMs);
 
     /// <summary>Stores a peer's clock reading, in milliseconds since 1970 UTC.</summary>
     public void Receive(NodeId peer, long clockMs) => _clocks.Receive(peer, clockMs, time.GetTickMs());
 
     /// <summary>The time for the next entry, in milliseconds since 1970 UTC. Thread safe.</summary>
-    /// <param name="lastMs">The last entry's time; the result is not earlier.</param>
-    public long Next(long lastMs)
+    /// <param name="earliestMs">The result is neither earlier than this, nor than the log's time.</param>
+    public long Next(long earliestMs = 0)
     {
         var others = FindOtherVoters();
         lock (_lock)
         {
+            var lastMs = Math.Max(earliestMs, ReadLog());
             return _clocks.Next(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), others, time.GetTickMs());
         }
     }
@@ -33,11 +44,33 @@ internal sealed class EntryClock(NodeId self, MemberDirectory directory, IPeerTr
     /// <summary>Like <see cref="Next"/>, on any node, and without an effect on later entries.</summary>
     public long Read(long lastMs) => Math.Max(lastMs, Median(lastMs));
 
-    /// <summary>How far the last entry's time is ahead of the voters' clocks; zero if it is not.</summary>
-    public TimeSpan MeasureLead(long lastMs) => TimeSpan.FromMilliseconds(Math.Max(0, lastMs - Median(lastMs)));
-
     /// <summary>Whether a time from another node is not too far ahead.</summary>
     public bool IsPlausible(long timeMs) => timeMs <= Read(0) + SkewMaxMs;
+
+    /// <summary>Whether a leader may have handed out a time since the last reset, for example with the write lock.</summary>
+    public bool MayBeGranted(long timeMs)
+    {
+        long latestMs;
+        lock (_lock)
+        {
+            latestMs = Math.Max(ReadLog(), _clocks.LastMs);
+        }
+
+        return timeMs <= latestMs || timeMs <= Read(latestMs) + LogTime.LeadMaxMs;
+    }
+
+    /// <summary>Returns the log's time. After a reset, it forgets the times that this node has handed out. Needs the lock.</summary>
+    private long ReadLog()
+    {
+        var (lastMs, resetIndex) = log.Current;
+        if (resetIndex != _resetIndex)
+        {
+            _resetIndex = resetIndex;
+            _clocks.Forget();
+        }
+
+        return lastMs;
+    }
 
     private long Median(long lastMs) =>
         _clocks.Median(lastMs, time.GetUtcNow().ToUnixTimeMilliseconds(), FindOtherVoters(), time.GetTickMs());

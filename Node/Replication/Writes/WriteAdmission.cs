@@ -14,6 +14,7 @@ namespace DistDb.Node.Replication.Writes;
 /// <param name="applied">The state as of the last applied entry.</param>
 /// <param name="damage">What happens to damaged databases.</param>
 /// <param name="disks">Knows how much a majority has room for.</param>
+/// <param name="archive">Null if this node does not archive its log.</param>
 internal sealed class WriteAdmission(
     NodeId self,
     DatabaseSet databases,
@@ -21,7 +22,9 @@ internal sealed class WriteAdmission(
     AppliedState applied,
     Authority authority,
     DamagePolicy damage,
-    DiskMonitor disks
+    DiskMonitor disks,
+    ArchiveRoom? archive,
+    EntryClock clock
 )
 {
     /// <summary>A node that has not responded for this long, many heartbeats, cannot become the master.</summary>
@@ -49,6 +52,8 @@ internal sealed class WriteAdmission(
         {
             KeepsDamaged = damage.KeepsDamaged,
             FollowerRoom = _followerRoom,
+            TakeArchiveRoom = archive is null ? null : (bytes, use) => archive.Take(write.Command.Database, bytes, use, disks.FollowerRoom),
+            LogTimeMs = databases.LastTimeMs,
             DiscardsRows = write.IsDetached,
             Interruption = run.Interruption,
         };
@@ -65,6 +70,11 @@ internal sealed class WriteAdmission(
             { Operation: RepairOperation { Keeper: null } repair } when MayLoseLaterWrite(repair) => new(
                 FailureCode.Conflict,
                 $"The database \"{repair.Name}\" was written after its comparison. Nothing was changed; compare it again."
+            ),
+            { Operation: ResetTimeOperation } when clock.LeadMs <= LogTime.LeadMaxMs => new(
+                FailureCode.Conflict,
+                "The log's time is not more than a minute ahead of the voters' clocks, so it needs no reset. Nothing was changed. If the "
+                    + "clocks are still ahead, correct them first."
             ),
             { Operation: PromoteOperation { Node: var candidate } } => RefusalToPromote(new(candidate)),
             { Client: not null, Operation: null or CreateDatabaseOperation or DropDatabaseOperation or LoadDatabaseOperation }

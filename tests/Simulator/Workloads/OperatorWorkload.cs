@@ -15,7 +15,11 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
         [
             RepeatAsync(LookAsync, 0.5, stop),
             RepeatAsync(BackUpAsync, 4, stop),
-            RepeatAsync(() => Random.Pick(VerifyAsync, PromoteAsync, MigrateAsync, MigrateAsync, SaveQueryAsync)(), 3, stop),
+            RepeatAsync(
+                () => Random.Pick(VerifyAsync, PromoteAsync, MigrateAsync, MigrateAsync, SaveQueryAsync, ResetTimeAsync)(),
+                3,
+                stop
+            ),
         ];
 
     /// <summary>Reads what the status pages show, and sometimes cancels a request.</summary>
@@ -81,6 +85,8 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
             FailureCode.Conflict,
             FailureCode.NoSuchNode
         );
+
+    private async Task ResetTimeAsync() => await SendAsync(RandomCluster.Write(new ResetTimeOperation()), FailureCode.Conflict);
 
     private async Task MigrateAsync() =>
         await SendAsync(

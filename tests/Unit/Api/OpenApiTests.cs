@@ -133,6 +133,7 @@ public sealed partial class OpenApiTests
     [InlineData(typeof(PromoteRequest))]
     [InlineData(typeof(SharedSettings))]
     [InlineData(typeof(PromoteAnswer))]
+    [InlineData(typeof(ResetTimeAnswer))]
     [InlineData(typeof(MemberRequest))]
     [InlineData(typeof(MembersAnswer))]
     [InlineData(typeof(VerifyRequest))]

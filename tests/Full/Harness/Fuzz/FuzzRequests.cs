@@ -68,6 +68,7 @@ internal static class FuzzRequests
             "/cluster/promote",
             "/cluster/verify",
             "/cluster/settings",
+            "/cluster/reset-time",
             "/saved-queries",
             "/cluster/members/x",
             "/cluster/members/99",

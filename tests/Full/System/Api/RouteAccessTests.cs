@@ -97,6 +97,7 @@ public sealed class RouteAccessTests(GuardedCluster guarded) : IClassFixture<Gua
         ("POST /cluster/members", TokenRole.Admin, "/cluster/members", """{"id":99,"address":"http://127.0.0.1:1"}"""),
         ("DELETE /cluster/members/{id:int}", TokenRole.Admin, "/cluster/members/99", null),
         ("POST /cluster/promote", TokenRole.Admin, "/cluster/promote", """{"id":99}"""),
+        ("POST /cluster/reset-time", TokenRole.Admin, "/cluster/reset-time", null),
         ("GET /cluster/settings", TokenRole.Read, "/cluster/settings", null),
         ("PUT /cluster/settings", TokenRole.Admin, "/cluster/settings", """{"schema_changes":"-"}"""),
         ("POST /cluster/verify", TokenRole.Admin, "/cluster/verify", "{}"),

@@ -68,6 +68,7 @@ internal static class TenantRoutes
         ["GET /log-level"] = ("/log-level", null),
         ["PUT /log-level"] = ("/log-level", """{"level":"error"}"""),
         ["POST /cluster/promote"] = ("/cluster/promote", """{"id":0}"""),
+        ["POST /cluster/reset-time"] = ("/cluster/reset-time", null),
         ["GET /cluster/settings"] = ("/cluster/settings", null),
         ["PUT /cluster/settings"] = ("/cluster/settings", """{"schema_changes":"forward"}"""),
         ["GET /cluster/members"] = ("/cluster/members", null),

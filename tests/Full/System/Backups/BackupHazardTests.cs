@@ -1,4 +1,6 @@
+using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json;
 using DistDb.Node.Backups;
 using DistDb.Node.Database.Files;
 using DistDb.Node.ObjectStorage;
@@ -28,36 +30,45 @@ public sealed class BackupHazardTests
     }
 
     [Fact]
-    public async Task Log_time_in_the_future_is_reported_and_refused_by_a_restore_until_a_new_cluster_is_started()
+    public async Task Log_time_in_the_future_is_reported_and_refused_by_a_restore_until_it_is_reset()
     {
-        await using var place = new BackupPlace();
-        var (offset, tar) = (Path.Combine(place.Folder, "offset"), Path.Combine(place.Folder, "all.tar"));
+        await using var place = new BackupPlace { Interval = "1d" };
+        var offset = Path.Combine(place.Folder, "offset");
         await using var cluster = BackedUpCluster.Create(place, 0, "--clock-offset-file", offset);
         await cluster.StartAsync();
+        await WaitForBackupsAsync(cluster.Processes, place, count: 1);
         await cluster.RunAsync("main", "CREATE TABLE t AS SELECT 'before' AS a");
-        await cluster.WaitUntilBackedUpAsync();
-        await SetClockAsync(offset, TimeSpan.FromDays(365));
-        await cluster.Processes.WaitUntilAsync("the log's time has jumped", async () => await LeadAsync(cluster.Master) > 300);
+        await SetClockAsync(offset, TimeSpan.FromHours(2));
+        await cluster.Processes.WaitUntilAsync("the log's time has jumped", async () => await LeadAsync(cluster.Master) > 1);
         await SetClockAsync(offset, TimeSpan.Zero);
-        await Wait.UntilAsync("doctor reports it", async () => (await cluster.ToolAsync("doctor")).Output.Contains("#clocks-are-wrong"));
+        await Wait.UntilAsync("doctor reports it", async () => (await cluster.ToolAsync("doctor")).Output.Contains("distdb reset-time"));
+        string[] restoreMeanwhile = ["restore", "main", "--replace", "--at", await BackedUpCluster.NowAsync()];
+        (await cluster.ToolAsync(restoreMeanwhile)).Error.Should().Contain("which is in the future");
 
-        var restore = await cluster.ToolAsync("restore", "main", "--replace", "--at", await BackedUpCluster.NowAsync());
+        await cluster.RequireToolAsync("reset-time");
 
-        restore.ExitCode.Should().NotBe(ExitCode.Success);
-        restore.Error.Should().Contain("which is in the future");
-        await cluster.RequireToolAsync("backup", "--to", tar);
-        await using var restored = ProcessCluster.Create(0, _ => ["--restore-from", tar]);
-        restored.Master.Authenticate(GuardedCluster.Admin);
-        restored.StartAll();
-        await restored.WaitUntilReadyAsync();
-        (await LeadAsync(restored.Master)).Should().BeLessThan(1);
+        (await LeadAsync(cluster.Master)).Should().BeLessThan(0.1);
+        await WaitForBackupsAsync(cluster.Processes, place, count: 2);
+        await Wait.UntilAsync("doctor is content", async () => !(await cluster.ToolAsync("doctor")).Output.Contains("#clocks-are-wrong"));
+        await cluster.RunAsync("main", "INSERT INTO t VALUES ('after')");
+        var newest = (await BackupSource.ListBackupsAsync(place.Backups, default))[^1];
+        await Wait.UntilAsync("the backup is older", () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() > newest.CompleteAtMs);
+        var afterReset = await BackedUpCluster.NowAsync();
+        await cluster.RunAsync("main", "DELETE FROM t");
+        await cluster.RequireToolAsync("restore", "main", "--replace", "--at", afterReset);
+        (await cluster.RunAsync("main", "DELETE FROM t WHERE a = 'after' RETURNING a")).Scalar.GetString().Should().Be("after");
 
-        // The days by which a write's time is ahead.
+        // The wrong times have passed, but still cannot be used.
+        await SetClockAsync(offset, TimeSpan.FromHours(3));
+        await cluster.Processes.WaitUntilAsync("it is later", async () => await LeadAsync(cluster.Master) > 2.5);
+        (await cluster.ToolAsync(restoreMeanwhile)).Error.Should().Contain("which is after the next backup");
+
+        // The hours by which a write's time is ahead.
         static async Task<double> LeadAsync(ProcessNode node) =>
             (
                 (await node.ExecAsync("INSERT INTO t VALUES (unixepoch()) RETURNING a")).Scalar.GetDouble()
                 - DateTimeOffset.UtcNow.ToUnixTimeSeconds()
-            ) / 86_400;
+            ) / 3600;
     }
 
     [Fact]
@@ -89,6 +100,99 @@ public sealed class BackupHazardTests
     }
 
     [Fact]
+    public async Task Share_that_is_unmounted_under_a_running_node_is_not_replaced_by_its_mount_point()
+    {
+        await using var place = new BackupPlace();
+        await using var cluster = BackedUpCluster.Create(place);
+        await cluster.StartAsync();
+        await cluster.WaitUntilBackedUpAsync();
+        await Wait.UntilAsync("the node remembers the archive", () => File.Exists(Path.Combine(cluster.Master.Folder, "used-archive")));
+
+        Directory.Move(place.Archive, $"{place.Archive}.away");
+        Directory.CreateDirectory(place.Archive);
+        await cluster.RunAsync("main", "CREATE TABLE t AS SELECT 'meanwhile' AS a");
+
+        await Wait.ForAsync(async () => (await cluster.ToolAsync("doctor")).Output.Should().Contain("used-archive"));
+        Directory.Delete(place.Archive);
+        Directory.Move($"{place.Archive}.away", place.Archive);
+        await cluster.WaitUntilArchivedAsync();
+        (await place.CheckAsync("--replay")).Output.Should().Contain("Everything is intact");
+    }
+
+    [Theory]
+    [InlineData("UPDATE t SET v = length(?)", 1_000_000)]
+    [InlineData("DELETE FROM t WHERE v = ?", 30_000)]
+    public async Task Tenant_that_fills_the_archive_is_refused_before_its_neighbour_and_the_backups(string sql, int bytes)
+    {
+        await using var cluster = ProcessCluster.Create(0, _ => ["--host", "127.0.0.1"]);
+        using var disk = SmallDisk.Mount(cluster.Master.Folder, 96 << 10);
+        var backups = Path.Combine(cluster.Master.Folder, "shared");
+        string[] options = ["--backup-to", backups, "--archive", $"{backups}/log", "--archive-prune", "--backup-keep", "1"];
+        cluster.Master.Start([.. options, "--backup-every", "1h"]);
+        await cluster.WaitUntilReadyAsync();
+        (await cluster.Master.ExecAsync("CREATE DATABASE hostile")).IsOk.Should().BeTrue();
+        (await SendAsync("hostile", "CREATE TABLE t AS SELECT 1 AS v")).IsOk.Should().BeTrue();
+        (await SendAsync("main", "CREATE TABLE t AS SELECT randomblob(2000000) AS v")).IsOk.Should().BeTrue();
+
+        // The tenant continues after its first refusals, because the log releases some space later.
+        var (refusedCount, detail) = (0, "");
+        await cluster.WaitUntilAsync("the tenant is refused for good", async () =>
+        {
+            Answer answer;
+            while ((answer = await SendAsync("hostile", sql, Convert.ToBase64String(RandomNumberGenerator.GetBytes(bytes * 3 / 4)))).IsOk)
+            {
+                refusedCount = 0;
+                (await SendAsync("main", "INSERT INTO t VALUES (1)")).Should().Match<Answer>(neighbour => neighbour.IsOk);
+            }
+
+            answer.Code.Should().Be("disk_full");
+            detail = answer.Detail;
+            return ++refusedCount > 20;
+        });
+
+        detail.Should().Contain("the database \"hostile\" has written");
+        (await SendAsync("main", "INSERT INTO t VALUES (randomblob(100000))")).IsOk.Should().BeTrue();
+        (await cluster.Master.StopAsync()).Should().Be(0);
+        cluster.Master.Start([.. options, "--backup-every", "1s"]);
+        await cluster.WaitUntilAsync("backups have pruned the archive", () =>
+            new DirectoryInfo($"{backups}/log").EnumerateFiles().Sum(file => file.Exists ? file.Length : 0) < 20 << 20
+        );
+        await cluster.WaitUntilAsync("the tenant can write again", async () =>
+            (await SendAsync("hostile", sql, new string('x', bytes))).IsOk
+        );
+
+        Task<Answer> SendAsync(string database, string query, params string[] values) =>
+            cluster.Master.PostAsync(
+                JsonSerializer.Serialize(
+                    new
+                    {
+                        command = "exec",
+                        database,
+                        query,
+                        @params = values,
+                    }
+                )
+            );
+    }
+
+    [Fact]
+    public async Task Replay_says_when_it_needs_the_extensions()
+    {
+        await using var place = new BackupPlace { Interval = "1h" };
+        var extensions = Directory.CreateDirectory(Path.Combine(place.Folder, "extensions")).FullName;
+        await TestExtension.CompileAsync(extensions);
+        await using var cluster = BackedUpCluster.Create(place, 0, "--extensions", extensions);
+        await cluster.StartAsync();
+        await WaitForBackupsAsync(cluster.Processes, place, count: 1);
+        await cluster.RunAsync("main", "CREATE TABLE t (a, b AS (steady(a)) STORED)");
+        await cluster.RunAsync("main", "INSERT INTO t VALUES (steady())");
+        await cluster.WaitUntilArchivedAsync();
+
+        (await place.CheckAsync("--replay")).Output.Should().Contain("--extensions").And.NotContain("Everything is intact");
+        (await place.CheckAsync("--replay", "--extensions", extensions)).Output.Should().Contain("Everything is intact");
+    }
+
+    [Fact]
     public async Task Mistake_can_be_undone_long_before_the_archive_is_due()
     {
         await using var place = new BackupPlace();
@@ -115,7 +219,18 @@ public sealed class BackupHazardTests
         await cluster.RunAsync("main", "INSERT INTO t VALUES ('value' || 1), ('value' || 2)");
         var file = Path.Combine(place.Folder, "main.db");
         await cluster.RequireToolAsync("backup", "main", "--to", file);
-        (await place.ToolAsync("backup", "--check", "--from", file)).ExitCode.Should().Be(ExitCode.Success);
+        await cluster.RunAsync("main", "INSERT INTO t VALUES ('later')");
+        await cluster.WaitUntilArchivedAsync();
+        string[][] checks =
+        [
+            [],
+            ["--replay"],
+            ["--replay", "--archive", place.Archive],
+        ];
+        foreach (var options in checks)
+        {
+            (await place.ToolAsync(["backup", "--check", "--from", file, .. options])).Output.Should().Contain("Everything is intact");
+        }
 
         await place.DamageAsync("main.db", content =>
         {

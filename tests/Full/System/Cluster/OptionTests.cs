@@ -391,6 +391,7 @@ public sealed class OptionTests : IDisposable
             "send-dummy",
             "promote 0",
             "settings",
+            "reset-time",
             "members",
             "members remove 1",
             "members update 1 http://127.0.0.1:1",

@@ -1,0 +1,187 @@
+using DistDb.Node.Archive;
+using DistDb.Node.Database;
+using DistDb.Node.Disk;
+using DistDb.Node.Storage;
+
+namespace DistDb.Node.Replication;
+
+/// <summary>
+/// Keeps the archive from filling a disk (ADR 40). Only a backup lets the archive shrink, and no client can delete it. So new data must
+/// leave room for the next backup, and the databases that have written most to the archive must leave more than the others. Thread safe,
+/// except for <see cref="Measure"/>.
+/// </summary>
+/// <param name="archiveDisk">The account of the archive's directory.</param>
+internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, DatabaseSet databases, DiskAccount archiveDisk)
+{
+    /// <summary>About what an entry and its row in a segment add to the statements of a write.</summary>
+    private const int EntryBytes = 200;
+
+    /// <summary>A database that may add no data can still log deletes of this fraction of a reserve, so that it can free space.</summary>
+    private const int CleanupFraction = 16;
+
+    /// <summary>An archive can have tens of thousands of files, so it is measured often only while the disk is nearly full.</summary>
+    private static readonly TimeSpan _interval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _nearlyFullInterval = TimeSpan.FromSeconds(3);
+
+    private readonly TimeProvider _time = log.Disk.Runtime.Time;
+    private readonly Lock _lock = new();
+
+    // What the databases have written while this node was the leader. After a failover, a database that fills the archive counts from
+    // zero again, and so it gets at most half of the remaining margin.
+    private Dictionary<string, (long Bytes, long CleanupBytes)> _shares = [];
+    private long _largestBytes;
+
+    // The bytes of all writes so far, and of those that the archive has had time to copy.
+    private long _takenBytes;
+    private long _copiedBytes;
+
+    // Until the first measurement, the worst case is assumed for the disks, because a fast client needs only a second to fill a small one.
+    private volatile Measurement _measured = new(At: null, 0, 0, 0, 0, 0) { IsOnNodeDisk = true, AreBackupsOnNodeDisk = true };
+
+    /// <summary>The bytes of all writes so far. Pass it to <see cref="Measure"/> once the archive has copied the log.</summary>
+    public long TakenBytes => Interlocked.Read(ref _takenBytes);
+
+    /// <summary>On the leader, counts a write that is about to be proposed.</summary>
+    /// <param name="logBytes">The size of its statements.</param>
+    /// <param name="use"><see cref="DiskUse.Cleanup"/> if it only deletes.</param>
+    /// <param name="follower">See <see cref="DiskMonitor.FollowerRoom"/>.</param>
+    /// <returns>Why it must be refused, or null.</returns>
+    public DiskFullException? Take(string database, long logBytes, DiskUse use, DiskRoom? follower)
+    {
+        var own = log.Disk.Room;
+        var room = follower?.BytesFor(DiskUse.Write) < own.BytesFor(DiskUse.Write) ? follower.Value : own;
+        logBytes += EntryBytes;
+        lock (_lock)
+        {
+            // The database with the largest share must leave one more reserve, and the others a part of that. The entries that are not
+            // archived yet are about to be written a second time.
+            var share = _shares.GetValueOrDefault(database);
+            var part = (double)share.Bytes / Math.Max(room.ReserveBytes, _largestBytes);
+            var waitingBytes = _measured.IsOnNodeDisk ? _takenBytes - _copiedBytes : 0;
+            var fits = part * (room.ReserveBytes + waitingBytes) <= room.BytesFor(DiskUse.Write);
+            if (!fits && (use != DiskUse.Cleanup || share.CleanupBytes >= room.ReserveBytes / CleanupFraction))
+            {
+                return new(
+                    $"The disk of {room.Owner} has {DiskRoom.Format(room.FreeBytes)} free, and the database \"{database}\" has written "
+                        + $"{DiskRoom.Format(share.Bytes)} to the log's archive. The remaining room is kept for other databases and for "
+                        + "backups. The archive shrinks when old backups expire.",
+                    DiskUse.Write,
+                    logBytes
+                );
+            }
+
+            _shares[database] = (share.Bytes + logBytes, fits ? 0 : share.CleanupBytes + logBytes);
+            _largestBytes = Math.Max(_largestBytes, share.Bytes + logBytes);
+            Interlocked.Add(ref _takenBytes, logBytes);
+            return null;
+        }
+    }
+
+    /// <summary>Measures the archive and the databases if that is due. Called after each sweep of the archive.</summary>
+    /// <param name="copiedBytes"><see cref="TakenBytes"/> before that sweep.</param>
+    public void Measure(long copiedBytes)
+    {
+        Interlocked.Exchange(ref _copiedBytes, copiedBytes);
+        var isNearlyFull = log.Disk.Room.IsNearlyFull || archiveDisk.Measure().IsNearlyFull;
+        if (
+            _measured.At is { } at
+            && _time.GetElapsedTime(at) < (isNearlyFull || _measured.ArchiveBytes == 0 ? _nearlyFullInterval : _interval)
+        )
+        {
+            return;
+        }
+
+        // Disks are recognized by their size, which needs no support from the platform. If two are equal, a little too much room is kept.
+        var (archiveCapacity, backupCapacity) = (CapacityOf(options.Folder), CapacityOf(options.BackupFolder));
+        long[] sizes = [0, .. databases.Names.Select(databases.ByteCount)];
+        var measured = new Measurement(_time.GetTimestamp(), MeasureArchive(), copiedBytes, sizes.Sum(), sizes.Max(), log.Disk.GrowthBytes)
+        {
+            IsOnNodeDisk = archiveCapacity is null || archiveCapacity == log.Disk.CapacityBytes,
+            AreBackupsOnNodeDisk = backupCapacity == log.Disk.CapacityBytes,
+            AreBackupsOnArchiveDisk = backupCapacity is not null && backupCapacity == archiveCapacity,
+        };
+        _measured = measured;
+        Shrink(log.EntryBytes + (measured.IsOnNodeDisk ? measured.ArchiveBytes : 0));
+    }
+
+    /// <summary>Updates the room that each disk keeps for the next backup. Called every few dozen milliseconds.</summary>
+    public void Sweep()
+    {
+        var measured = _measured;
+        var grownBytes = log.Disk.GrowthBytes - measured.GrowthBytes;
+        var archiveBytes = measured.ArchiveBytes + Interlocked.Read(ref _copiedBytes) - measured.CopiedBytes;
+        var (copyBytes, backupBytes) = (measured.LargestBytes + grownBytes, measured.TotalBytes + grownBytes);
+
+        // The log counts too, because it keeps the entries that the archive has no room for.
+        Keep(
+            log.Disk,
+            heldBytes: log.EntryBytes + (measured.IsOnNodeDisk ? archiveBytes : 0),
+            neededBytes: copyBytes + (measured.AreBackupsOnNodeDisk ? backupBytes : 0)
+        );
+        Keep(archiveDisk, heldBytes: measured is { IsOnNodeDisk: false, AreBackupsOnArchiveDisk: true } ? archiveBytes : 0, backupBytes);
+    }
+
+    /// <summary>
+    /// A backup must leave one reserve more than a write, and half a reserve is for deletes. A disk never keeps more than the archive has
+    /// taken from it: if the databases have filled it, deleting data helps.
+    /// </summary>
+    private static void Keep(DiskAccount disk, long heldBytes, long neededBytes) =>
+        disk.KeptBytes = Math.Min(heldBytes, neededBytes + (3 * disk.Room.ReserveBytes / 2));
+
+    /// <summary>Reduces all shares in proportion when the archive was pruned, so that old writes stop counting.</summary>
+    private void Shrink(long heldBytes)
+    {
+        lock (_lock)
+        {
+            var factor = heldBytes / Math.Max(1.0, _shares.Values.Sum(share => share.Bytes));
+            if (factor < 1)
+            {
+                _shares = _shares
+                    .Where(share => share.Value.Bytes * factor >= EntryBytes)
+                    .ToDictionary(share => share.Key, share => share.Value with { Bytes = (long)(share.Value.Bytes * factor) });
+                _largestBytes = (long)(_largestBytes * factor);
+            }
+        }
+    }
+
+    /// <summary>The size of a directory's disk; null if it cannot be measured now.</summary>
+    private long? CapacityOf(string? folder)
+    {
+        try
+        {
+            return folder is null ? null : log.Disk.Runtime.MeasureDisk(folder).Capacity;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            // The directory does not exist yet, or its share is missing. Its owner reports that.
+            return null;
+        }
+    }
+
+    private long MeasureArchive()
+    {
+        try
+        {
+            return new DirectoryInfo(options.Folder).EnumerateFiles().Sum(file => file.Exists ? file.Length : 0);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The archiver reports why the directory cannot be read.
+            return _measured.ArchiveBytes;
+        }
+    }
+
+    /// <param name="At">The timestamp of the measurement; null before the first.</param>
+    /// <param name="CopiedBytes">The bytes of writes that the archive had copied by then.</param>
+    /// <param name="TotalBytes">The size of all databases, which a backup stores in the worst case.</param>
+    /// <param name="LargestBytes">The size of the largest database, of which a backup makes a temporary copy.</param>
+    /// <param name="GrowthBytes"><see cref="DiskAccount.GrowthBytes"/> at that time.</param>
+    private sealed record Measurement(long? At, long ArchiveBytes, long CopiedBytes, long TotalBytes, long LargestBytes, long GrowthBytes)
+    {
+        public bool IsOnNodeDisk { get; init; }
+
+        public bool AreBackupsOnNodeDisk { get; init; }
+
+        public bool AreBackupsOnArchiveDisk { get; init; }
+    }
+}
