@@ -30,6 +30,12 @@ internal static partial class NodeProcess
             RequireFreePort(settings.Location);
             using var traces = StartTraces(settings);
             var app = Build(settings);
+
+            // Disposed after the application, because closing the files waits for their statements too.
+            using var watchdog = new CancellationTokenSource();
+            using var stopLimit = app.Lifetime.ApplicationStopping.Register(() =>
+                watchdog.CancelAfter(OrderlyStop.DurationMaxOf(settings))
+            );
             await using (app)
             {
                 var logger = app.Services.GetRequiredService<ILoggerFactory>().CreateLogger(typeof(NodeProcess).FullName!);
@@ -37,6 +43,7 @@ internal static partial class NodeProcess
 
                 // Open the node's files first, so that errors in them are reported before any request is served.
                 var node = app.Services.GetRequiredService<ClusterNode>();
+                watchdog.Token.Register(() => EndNow(node));
                 RequireTokens(settings, node);
                 RequireNoVote(settings, node);
 
@@ -72,6 +79,17 @@ internal static partial class NodeProcess
             await Console.Error.WriteLineAsync(DescribeFailure(e, settings.Location.Port));
             return 1;
         }
+    }
+
+    /// <summary>Ends a process whose stop has reached its time limit. That is as safe as a crash, because the log has all writes.</summary>
+    private static void EndNow(ClusterNode node)
+    {
+        // A log event might not be written in time.
+        Console.Error.WriteLine(
+            "The node did not stop in time, probably because a statement cannot be interrupted, so its process ends now. No acknowledged "
+                + "write is lost: the next start continues from the log."
+        );
+        Environment.Exit(node.HasFailed ? 1 : 0);
     }
 
     /// <summary>Starts to export spans, if a collector is configured. Errors omit the values, which may contain passwords.</summary>

@@ -3,6 +3,7 @@ using DistDb.Node.Api.Pipeline;
 using DistDb.Node.Database;
 using DistDb.Node.Database.Native;
 using DistDb.Node.Database.Writes;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication;
 using DistDb.Node.Settings;
 using DistDb.Node.Telemetry;
@@ -21,7 +22,7 @@ internal static partial class StartupBanner
         var location = settings.Location;
         string[] banner =
         [
-            $"DistDb {BuildVersion.Current}, node {location.Id} of {location.Nodes.Count}; SQLite {node.Databases.SqliteVersion}",
+            $"DistDb {BuildVersion.Current}, node {location.Id} of {CountMembers(location, node.Topology)}; SQLite {node.Databases.SqliteVersion}",
             .. DescribeLocation(settings, node.Topology),
             .. DescribeSecurity(settings, node.Tokens.Current, mode),
             .. DescribeBackups(settings),
@@ -132,9 +133,9 @@ internal static partial class StartupBanner
         : topology.Master == location.Id ? "role        master"
         : $"role        node; the master is node {topology.Master}";
         yield return $"listening   {location.Host}:{location.Port}{(settings.HasTls ? ", with TLS" : "")}";
-        foreach (var (node, address) in location.Addresses.OrderBy(a => a.Key))
+        foreach (var line in DescribeMembers(location, topology))
         {
-            yield return $"node {node, -6} {address.GetLeftPart(UriPartial.Authority)}{(node == location.Id ? " (this one)" : "")}";
+            yield return line;
         }
 
         if (location.Seeds.Count > 0)
@@ -153,6 +154,36 @@ internal static partial class StartupBanner
         }
 
         yield return $"data        {Path.GetFullPath(location.DataFolder)}";
+    }
+
+    private static int CountMembers(NodeLocation location, ClusterTopology topology) =>
+        topology.Membership.Members.Count is > 0 and var count ? count : location.Nodes.Count;
+
+    /// <summary>The members in the log, which count instead of <c>n</c> once the cluster exists, and how the two differ.</summary>
+    private static IEnumerable<string> DescribeMembers(NodeLocation location, ClusterTopology topology)
+    {
+        List<NodeId> members = [.. topology.Membership.Members.Select(member => member.Id)];
+        members = members is [] ? [.. location.Nodes] : members;
+        foreach (var node in members)
+        {
+            var given = node == location.Id ? location.Addresses[node] : location.GivenAddresses.GetValueOrDefault(node);
+            var address = given?.GetLeftPart(UriPartial.Authority) ?? topology.AddressOf(node);
+            if (address.Length > 0)
+            {
+                yield return $"node {node, -6} {address}{(node == location.Id ? " (this one)" : "")}";
+            }
+        }
+
+        if (topology.AwaitedNodes is [_, ..] awaited)
+        {
+            yield return $"not members {string.Join(", ", awaited)}, although <n> is {location.NodeCount}; they join when you start them "
+                + "with empty data directories, and have no copy of the data until then";
+        }
+
+        if (location.Seeds.Count == 0 && members.Except(location.Nodes).ToList() is [_, ..] others)
+        {
+            yield return $"beyond <n>  {string.Join(", ", others)} remain members; to shrink the cluster, run distdb members remove {others[^1]}";
+        }
     }
 
     /// <summary>Secrets are not shown, only their source.</summary>

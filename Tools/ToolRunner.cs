@@ -76,6 +76,7 @@ internal static class ToolRunner
     {
         return arguments.ToArray() switch
         {
+            [] => ["--help"],
             ["help", .. var command] => HelpFor(command),
 
             // After a command without subcommands, "help" is an argument, such as the name of a database.

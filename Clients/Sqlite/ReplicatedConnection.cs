@@ -434,7 +434,11 @@ internal sealed class ReplicatedConnection
 
         // Nodes ignore these, or only confirm that the database has foreign keys. Their answer is the same each time.
         var isConstant =
-            KnownPragmas.UseOf(pragma.Name) is PragmaUse.Tune or PragmaUse.Report or PragmaUse.Maintain
+            KnownPragmas.UseOf(pragma.Name) is PragmaUse.Tune or PragmaUse.Report
+            || (
+                KnownPragmas.UseOf(pragma.Name) is PragmaUse.Maintain
+                && pragma.Name is not (KnownPragmas.Optimize or KnownPragmas.IncrementalVacuum)
+            )
             || (KnownPragmas.UseOf(pragma.Name) is PragmaUse.Read && !KnownPragmas.IsFact(pragma.Name))
             || pragma is { Name: Pragma.ForeignKeys, IsOn: true };
         return _settings.Answer(pragma)

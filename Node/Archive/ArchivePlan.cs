@@ -179,7 +179,10 @@ internal sealed class ArchivePlan
             throw new PointInTimeException(
                 $"It is unknown which writes happened before {target}. After {PointInTime.Describe(Index, TimeMs)}, the log's time jumps "
                     + $"to {PointInTimeTarget.Describe(nextMs)}, {reason} Specify the number of an entry instead of a time, or \"last\"."
-            );
+            )
+            {
+                IsOfClocks = true,
+            };
         }
     }
 

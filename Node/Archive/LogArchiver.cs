@@ -1,4 +1,5 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Disk;
 using DistDb.Node.Platform;
 using DistDb.Node.Raft;
 using Microsoft.Data.Sqlite;
@@ -114,7 +115,9 @@ internal sealed class LogArchiver(
             if (_failureLoggedAt is not { } toldAt || time.GetElapsedTime(toldAt) >= _failureReportInterval)
             {
                 _failureLoggedAt = _failedAt;
-                Failed(e.Message);
+
+                // SQLite's error only says that the disk is full, also if the room is kept for a backup.
+                Failed(DiskScope.Innermost?.Refusal?.Message ?? e.Message);
             }
         }
     }

@@ -7,6 +7,9 @@ namespace DistDb.Node.Archive;
 /// </summary>
 internal sealed class PointInTimeException(string message, Exception? inner = null) : Exception(message, inner)
 {
+    /// <summary>Whether the log's times are wrong, so that the files of another node would not help.</summary>
+    public bool IsOfClocks { get; init; }
+
     /// <summary>Whether the content of a file is the cause, and not a store or disk that may work again later.</summary>
     public bool IsOfFile => InnerException is not (IOException or UnauthorizedAccessException) or ObjectStoreException { IsDamage: true };
 }

@@ -388,7 +388,8 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             ];
 
             // A restore to a time chooses by the names of the backups, so until then it takes the one before, if there is one.
-            var fromMs = backup == backups[0] ? point.TimeMs : Math.Min(idleMs, Math.Max(point.TimeMs, backup.ChosenFromMs));
+            var isFirst = backups[0] is { Point: not null } first && first.Index == backup.Index;
+            var fromMs = isFirst ? point.TimeMs : Math.Min(idleMs, Math.Max(point.TimeMs, backup.ChosenFromMs));
             var range = new RestorableRange(point.Index, TimeOf(fromMs), last, TimeOf(idleMs), except);
             if (
                 archives.Count > 0

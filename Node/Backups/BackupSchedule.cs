@@ -399,6 +399,11 @@ internal sealed partial class BackupSchedule(
                 return true;
             }
 
+            if (timelines.Current is { } current && _list.Content is { } last && await HasSurplusAsync(current, cancellationToken))
+            {
+                await DeleteOldAsync(current, last, cancellationToken);
+            }
+
             // Before the snapshot, which keeps write-ahead logs growing while it is open.
             var (suspects, checkedAt) = (_suspects.Keys, time.GetUtcNow());
             var damaged = _list is ({ } listName, { } previous)
@@ -446,10 +451,7 @@ internal sealed partial class BackupSchedule(
             failed.ForEach(database => LogGap(database.Name, database.Gap!.Reason.TrimEnd('.')));
             var path = BackupSource.LocationIn(target.Name, name);
             LogMade(snapshot.Databases.Count - failed.Count, path, bytes, name.Index);
-
-            // While the cluster lacks a database, the backups of its ancestors are the only ones that can bring it back.
-            var owner = failed.Exists(database => database.Gap!.IsLost) ? timeline with { Branch = null } : timeline;
-            await DeleteOldAsync(owner, [.. failed.Select(database => database.Gap!.EarlierBackup)], cancellationToken);
+            await DeleteOldAsync(timeline, list, cancellationToken);
             return true;
         }
         catch (Exception e) when (!IsStop(e, cancellationToken))
@@ -496,8 +498,22 @@ internal sealed partial class BackupSchedule(
         }
     }
 
-    private async Task DeleteOldAsync(Timeline timeline, HashSet<string?> needed, CancellationToken cancellationToken)
+    /// <summary>
+    /// Whether there are more backups than the limit. They are deleted before the next one, because the operator may have lowered the
+    /// limit to make room for that.
+    /// </summary>
+    private async Task<bool> HasSurplusAsync(Timeline timeline, CancellationToken cancellationToken) =>
+        _looked == (timeline.Id, true)
+        && (await ListAsync(cancellationToken)).Count(b => b.Timeline == timeline.ShortId) > options.KeptCount;
+
+    /// <param name="newest">The timeline's newest backup. The earlier ones that fill its gaps are kept.</param>
+    private async Task DeleteOldAsync(Timeline timeline, BackupList newest, CancellationToken cancellationToken)
     {
+        var gaps = newest.Databases.Where(database => database.Gap is not null).Select(database => database.Gap!).ToList();
+        var needed = gaps.Select(gap => gap.EarlierBackup).ToHashSet();
+
+        // While the cluster lacks a database, the backups of its ancestors are the only ones that can bring it back.
+        timeline = gaps.Exists(gap => gap.IsLost) ? timeline with { Branch = null } : timeline;
         try
         {
             // If this node was paused since it got the lock, deleting is still safe: the others have already deleted the same backups.

@@ -153,7 +153,9 @@ internal sealed class StoredBackups(
         {
             // If each node has its own directory, a master that was replaced lacks the history that the others still have.
             var advice =
-                e is PointInTimeException or FileNotFoundException && target is not null && findLongerHistory() is var (node, from, log)
+                e is PointInTimeException { IsOfClocks: false } or FileNotFoundException
+                && target is not null
+                && findLongerHistory() is var (node, from, log)
                     ? $" Node {node} has older backups than the master. On its machine, repeat distdb restore with: "
                         + $"--from {from} --archive {log}"
                     : "";

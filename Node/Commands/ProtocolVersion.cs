@@ -53,6 +53,9 @@ internal static class ProtocolVersion
     /// <summary>Gate: an entry can contain a <see cref="ResetTimeOperation"/>.</summary>
     public const int TimeResets = Release07;
 
+    /// <summary>Gate: an entry can contain a <see cref="StatisticsUpdate"/>.</summary>
+    public const int StatisticsUpdates = Release07;
+
     /// <summary>Gate: the master adds the checksums to a file before it stages that file for a restore or import.</summary>
     public const int PageChecksums = Release07;
 }

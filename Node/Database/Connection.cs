@@ -223,6 +223,9 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>On a writer: the pages in the write-ahead log after the last commit. SQLite does no checkpoints by itself.</summary>
     public int WalPageCount { get; set; }
 
+    /// <summary>Receives the maintenance that its statements ask for.</summary>
+    public MaintenanceRequests Requests { get; set; } = new();
+
     public nint Handle => _handle;
 
     /// <summary>How long a client's write waits for others; the result of <c>PRAGMA busy_timeout</c>.</summary>

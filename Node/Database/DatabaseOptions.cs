@@ -10,6 +10,9 @@ namespace DistDb.Node.Database;
 /// </summary>
 internal sealed record DatabaseOptions
 {
+    /// <summary>Receives the maintenance that the statements of all databases ask for.</summary>
+    public MaintenanceRequests Requests { get; init; } = new();
+
     /// <summary>
     /// How long an idempotency key is remembered, measured by the time of log entries. Not configurable, because all replicas must forget
     /// the same keys at the same entry.

@@ -12,6 +12,9 @@ internal sealed class DiskFullException(string message, DiskUse use, long needed
     /// <summary>The bytes that it needs at least; 0 if unknown.</summary>
     public long NeededBytes { get; } = neededBytes;
 
+    /// <summary>Whether the log's archive has taken the room, so that deleting data would not help much.</summary>
+    public bool IsOfArchive { get; init; }
+
     /// <summary>The exception itself or its cause, if one of them is a refusal; otherwise null.</summary>
     public static DiskFullException? Find(Exception? exception) =>
         exception as DiskFullException ?? (exception is null ? null : Find(exception.InnerException));

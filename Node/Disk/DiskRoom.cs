@@ -59,7 +59,10 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
             isKept ? $"{message} That room is for the next backup, without which the archive cannot shrink." : message,
             use,
             neededBytes
-        );
+        )
+        {
+            IsOfArchive = isKept,
+        };
     }
 
     /// <summary>The error for a statement if the temporary files of all statements have used up their half of the room.</summary>

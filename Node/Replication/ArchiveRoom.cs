@@ -38,7 +38,7 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
     // Until the first measurement, the worst case is assumed for the disks, because a fast client needs only a second to fill a small one.
     private volatile Measurement _measured = new(At: null, 0, 0, 0, 0, 0) { IsOnNodeDisk = true, AreBackupsOnNodeDisk = true };
 
-    /// <summary>The bytes of all writes so far. Pass it to <see cref="Measure"/> once the archive has copied the log.</summary>
+    /// <summary>The bytes of all writes so far. Pass it to <see cref="NoteCopied"/> once the archive has copied the log.</summary>
     public long TakenBytes => Interlocked.Read(ref _takenBytes);
 
     /// <summary>On the leader, counts a write that is about to be proposed.</summary>
@@ -64,10 +64,13 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
                 return new(
                     $"The disk of {room.Owner} has {DiskRoom.Format(room.FreeBytes)} free, and the database \"{database}\" has written "
                         + $"{DiskRoom.Format(share.Bytes)} to the log's archive. The remaining room is kept for other databases and for "
-                        + "backups. The archive shrinks when old backups expire.",
+                        + "backups.",
                     DiskUse.Write,
                     logBytes
-                );
+                )
+                {
+                    IsOfArchive = true,
+                };
             }
 
             _shares[database] = (share.Bytes + logBytes, fits ? 0 : share.CleanupBytes + logBytes);
@@ -77,11 +80,13 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
         }
     }
 
-    /// <summary>Measures the archive and the databases if that is due. Called after each sweep of the archive.</summary>
-    /// <param name="copiedBytes"><see cref="TakenBytes"/> before that sweep.</param>
-    public void Measure(long copiedBytes)
+    /// <summary>Called after each sweep of the archive, with the <see cref="TakenBytes"/> from before it.</summary>
+    public void NoteCopied(long takenBytes) => Interlocked.Exchange(ref _copiedBytes, takenBytes);
+
+    /// <summary>Measures the archive and the databases if that is due. Called before each sweep of the archive.</summary>
+    public void Measure()
     {
-        Interlocked.Exchange(ref _copiedBytes, copiedBytes);
+        var copiedBytes = Interlocked.Read(ref _copiedBytes);
         var isNearlyFull = log.Disk.Room.IsNearlyFull || archiveDisk.Measure().IsNearlyFull;
         if (
             _measured.At is { } at
@@ -102,6 +107,7 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
         };
         _measured = measured;
         Shrink(log.EntryBytes + (measured.IsOnNodeDisk ? measured.ArchiveBytes : 0));
+        Sweep();
     }
 
     /// <summary>Updates the room that each disk keeps for the next backup. Called every few dozen milliseconds.</summary>

@@ -73,7 +73,8 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         var guard = new ReadGuard(databases, replica.Repair, health, replica.Damage, Offline.Copies, availability);
         _runningReads = new(Id, statements, runtime);
         Databases = new(databases, applied, availability, folder.TransferPath);
-        Reads = new(Barrier, Position, Offline.Copies, guard, time, meter, _runningReads, Authority);
+        _statistics = new(options.Maintenance.AnalyzeInterval, options.RequestTimeout, databases, raft, applied, Writes, runtime, logger);
+        Reads = new(Barrier, Position, Offline.Copies, guard, time, meter, _runningReads, Authority, _statistics.OptimizeAsync);
         Changes = new(Timeouts, options.Writes.ChangesBytesMax, databases, raft, Barrier, Position, guard);
         Recorder = new(options.Writes.RecordsReads, Writes, time, logger);
 
@@ -100,7 +101,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         );
         replica.Locks.Lost += Transactions.OnLockLost;
         // Administration and maintenance
-        _catchUp = new(Timeouts, Barrier, raft, health, availability, logger);
+        _catchUp = new(Timeouts, Barrier, raft, scheduler, replica.Directory, health, availability, logger);
         Tokens = new(time, cluster, applied, _catchUp, Writes, raft, health, availability, logger);
         Verifications = new(replica.Log.LogId, databases, replica.Directory, health, replica.Verifier, availability);
         var trial = new SqliteTrial(folder, databases, replica.Pinner, runtime);
@@ -119,7 +120,6 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         databases.LibraryChanged += _sqlite.Changed;
         _protocol = new(raft, applied, Writes, replica.Directory, time, logger);
         _masterRole = new(Id, options.Maintenance, raft, applied, Writes, logger);
-        _statistics = new(options.Maintenance, options.RequestTimeout, databases, Position, Reads, Writes, time, logger);
         _changeExpiry = new(
             options.Writes.ChangesAgeMax,
             options.RequestTimeout,
@@ -323,7 +323,7 @@ internal sealed class ClusterNode : IHostedService, IDisposable
         _protocol.Sweep(Readiness.IsReady);
         _sqlite.Sweep(Readiness.IsReady);
         _masterRole.Sweep(Readiness.IsReady);
-        _statistics.Sweep(Readiness.IsReady && Topology.Master == Id);
+        _statistics.Sweep(Readiness.IsReady);
         _changeExpiry.Sweep(
             Readiness.IsReady && _replica.Raft.Leadership.IsLeader && _replica.Applied.Rules.Protocol >= ProtocolVersion.ChangePurges
         );

@@ -65,4 +65,7 @@ internal sealed class ClusterTopology(
         directory.AddressOf(node) is var address && (address.Length > 0 || Membership.Find(node) is null)
             ? address
             : $"{new Uri(AddressOf(Self)).Scheme}://undiscovered-{node}.invalid";
+
+    /// <inheritdoc cref="MemberDirectory.AwaitedNodes"/>
+    public IReadOnlyList<NodeId> AwaitedNodes => directory.AwaitedNodes;
 }

@@ -18,9 +18,9 @@ internal sealed record MaintenanceOptions
     public TimeSpan ScrubInterval { get; init; } = TimeSpan.FromDays(7);
 
     /// <summary>
-    /// Interval at which the master looks for tables whose statistics are out of date, and updates them. Zero for never. Default 1 h.
+    /// Interval at which the leader looks for tables whose statistics are out of date, and updates them. Zero for never. Default 5 min.
     /// </summary>
-    public TimeSpan AnalyzeInterval { get; init; } = TimeSpan.FromHours(1);
+    public TimeSpan AnalyzeInterval { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
     /// If all nodes accept schema changes and the master has not responded for this long, the leader becomes the master. Default 30 s.
@@ -62,8 +62,8 @@ internal sealed record MaintenanceOptions
             .Add(
                 "--analyze-every",
                 SettingGroup.Replication,
-                "Interval for updating the statistics of tables that have grown or shrunk much (ANALYZE), for better query "
-                    + "plans; 0 to disable it.",
+                "Interval for updating the statistics of tables that have grown or shrunk much, as PRAGMA optimize does; 0 to "
+                    + "disable it.",
                 SettingValues.Interval(TimeSpan.FromSeconds(1)),
                 options => options.AnalyzeInterval,
                 (options, value) => options with { AnalyzeInterval = value }

@@ -32,6 +32,7 @@ internal sealed class PeerIntroduction(
             IsJoining = membership.IsJoining,
             IsReadReplica = cluster.IsReadReplica,
             ClusterSize = cluster.Nodes.Count,
+            Members = membership.MemberIds,
             ClusterId = storage.ClusterId ?? applied.ClusterId,
             Sqlite = applied.ClusterId == Guid.Empty ? "" : databases.Library.Fingerprint,
             SqliteLibraries = [.. options.SqliteLibraries.Select(l => l.Fingerprint)],

@@ -75,7 +75,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             };
             SnapshotInstallation.Recover(folder, Log);
             new ChecksumUpgrade(folder, databaseOptions.Extensions, time, logger).Run(Log);
-            Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0] });
+            Databases = new(folder.DatabasesPath, databaseOptions with { Library = options.SqliteLibraries[0], Requests = new() });
             Databases.Missing.NextQuarantine = () => DatabaseQuarantine.NextFolder(folder, time.GetUtcNow());
             var errors = new InternalErrors(Databases, logger);
             Databases.SurvivesInMain = errors.SurvivesInMain;
@@ -87,7 +87,7 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             var core = CreateCore(cluster, new(Databases.IsOpen ? Databases.FindLastIndex() : 0));
             Reports = new(transport, time);
             Disks = new(Id, Files.Disk, Directory, Reports, time, logger);
-            Preference = new(Id, Health, Files.Disk, Directory, Reports);
+            Preference = new(Id, Health, Files.Disk, Directory, Reports, time);
             Raft = new(core, Log, transport, options, Preference, this);
             _probe = new(Files.Disk, Raft, time, logger);
             Applied = new(Databases);
@@ -478,12 +478,25 @@ internal sealed partial class Replica : IRaftEvents, IDisposable
             Raft.Shrink();
         }
 
+        foreach (var path in Databases.Options.Requests.Vacuums)
+        {
+            if (Databases.NameOf(path) is { } name && Databases.HasOpen(name))
+            {
+                Scheduler.Compact([name], isUrgent: true);
+            }
+            else
+            {
+                Databases.Options.Requests.TakeVacuum(path);
+            }
+        }
+
         if (Databases.HasExcess)
         {
             // Workers close databases after each step. Without writes there is none, although new connections may need the handles.
             Scheduler.Compact([DatabaseName.Cluster]);
         }
 
+        Preference.Sweep(Raft.CommitIndex, Scheduler.Reached);
         Writes.Sweep();
         Locks.Sweep();
         _memberRequests.Sweep();

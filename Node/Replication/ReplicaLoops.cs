@@ -18,6 +18,9 @@ internal sealed partial class ReplicaLoops(
 {
     private static readonly TimeSpan _sweepInterval = TimeSpan.FromMilliseconds(50);
 
+    /// <summary>Workers stop at once, unless one is within a single slow call of a function, which SQLite cannot interrupt.</summary>
+    private static readonly TimeSpan _workersStopMax = TimeSpan.FromSeconds(1);
+
     /// <summary>Runs until cancelled, until a loop fails, or until this node must leave the cluster. Does not throw.</summary>
     /// <param name="sweep">The periodic work, called every few dozen milliseconds.</param>
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
@@ -26,11 +29,6 @@ internal sealed partial class ReplicaLoops(
         try
         {
             await RunUntilAsync(sweep, removed, stoppingToken);
-            if (replica.Archiver is { } finished)
-            {
-                await finished.FinishAsync();
-            }
-
             if (removed.IsCompleted)
             {
                 replica.State.Fail();
@@ -91,18 +89,19 @@ internal sealed partial class ReplicaLoops(
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
         List<Task> all = [];
+        var workers = Task.CompletedTask;
         try
         {
             // The operating system may refuse a thread.
             all.Add(runtime.StartThread("distdb raft", replica.Raft.Run));
-            all.Add(replica.Workers.RunAsync());
+            workers = replica.Workers.RunAsync();
             all.Add(SweepAsync(sweep, stop.Token));
             if (replica.Archiver is { } archiver)
             {
                 all.Add(archiver.RunAsync(stop.Token));
             }
 
-            await Task.WhenAny([.. all, removed]);
+            await Task.WhenAny([.. all, workers, removed]);
         }
         finally
         {
@@ -111,7 +110,20 @@ internal sealed partial class ReplicaLoops(
             replica.Workers.Stop();
             replica.Raft.Stop();
             replica.State.Stop();
-            await Task.WhenAll(all);
+            await Task.WhenAll(workers, FinishArchiveAsync(Task.WhenAll(all), workers));
+        }
+    }
+
+    /// <summary>
+    /// Archives the last entries. It does not wait for a worker that is stuck, because the process may end before that one.
+    /// </summary>
+    private async Task FinishArchiveAsync(Task otherLoops, Task workers)
+    {
+        await otherLoops;
+        if (replica.Archiver is { } archiver)
+        {
+            await workers.WaitAsync(_workersStopMax, runtime.Time).SuppressThrowing();
+            await (workers.IsFaulted ? Task.CompletedTask : archiver.FinishAsync());
         }
     }
 

@@ -1,7 +1,10 @@
 using DistDb.Node.Commands;
+using DistDb.Node.Raft;
 using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Integrity;
+using DistDb.Node.Replication.Members;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication;
@@ -11,24 +14,42 @@ internal sealed class StartupCatchUp(
     RequestTimeouts timeouts,
     ReadBarrier barrier,
     RaftLoop raft,
+    WriteScheduler scheduler,
+    MemberDirectory directory,
     HealthMonitor health,
     NodeAvailability availability,
     ILogger logger
 )
 {
+    /// <summary>After this time, a node no longer waits for a database with slow writes, which it might never catch up with.</summary>
+    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(5);
+
     private Task? _catchUp;
+    private volatile Target? _target;
     private volatile bool _hasTokens;
     private volatile bool _hasCaughtUp;
 
     /// <summary>Whether this node knows all tokens that were created before its start.</summary>
     public bool HasTokens => _hasTokens;
 
-    /// <summary>Whether this node has applied everything that was acknowledged when it started.</summary>
+    /// <summary>Whether this node has applied everything that was acknowledged when it started. Databases with slow writes are the
+    /// exception, and their reads wait instead.</summary>
     public bool HasCaughtUp => _hasCaughtUp;
 
     /// <summary>Called every few dozen milliseconds.</summary>
     public void Sweep()
     {
+        // A single node has no other node to which its clients could go meanwhile.
+        if (
+            !_hasCaughtUp
+            && _target is { Patience.HasPassed: true } target
+            && directory.Peers.Count > 0
+            && scheduler.TryLeaveSlowLanes(target.Index)
+        )
+        {
+            _hasCaughtUp = true;
+        }
+
         if (
             !_hasCaughtUp
             && availability.IsMember
@@ -45,10 +66,21 @@ internal sealed class StartupCatchUp(
     {
         // The tokens must not wait for a long write.
         _hasTokens = _hasTokens || await ReachAsync(DatabaseName.Cluster);
-
-        _hasCaughtUp = _hasTokens && await ReachAsync(lane: null);
+        if (_hasTokens)
+        {
+            // The cluster's lane has reached an index that a majority has confirmed, so the commit index is at least that.
+            _target ??= new(raft.CommitIndex, timeouts.Time.DeadlineAfter(_patience));
+            if (await ReachAsync(lane: null))
+            {
+                _hasCaughtUp = true;
+            }
+        }
 
         async Task<bool> ReachAsync(string? lane) =>
             await barrier.CatchUpAsync(lane, timeouts.NewDeadline(), CancellationToken.None) is null;
     }
+
+    /// <param name="Index">An entry that covers all writes from before the start.</param>
+    /// <param name="Patience">Until when the node waits for all databases.</param>
+    private sealed record Target(LogIndex Index, Deadline Patience);
 }

@@ -79,6 +79,9 @@ internal sealed record PeerIdentity
     /// <summary>Whether the dialer belongs to another cluster, of which the acceptor is a member with an earlier log.</summary>
     public bool ClaimsAcceptor { get; init; }
 
+    /// <summary>The ids of its cluster's members, as far as it knows.</summary>
+    public IReadOnlyList<int> Members { get; init; } = [];
+
     /// <summary>What this dialer must tell a member that has another cluster now; null if the acceptor is no such node.</summary>
     /// <param name="acceptor">The node that it has reached.</param>
     /// <param name="record">What its membership says about that node; null if it is no member.</param>
@@ -189,6 +192,7 @@ internal sealed record PeerIdentity
         writer.WriteSigned(ClusterProtocol);
         writer.WriteBool(PostponesUpgrade);
         writer.WriteBool(ClaimsAcceptor);
+        writer.WriteBytes([.. Members.Select(id => checked((byte)id))]);
 
         // New fields go here, where older versions ignore them.
     }
@@ -219,6 +223,7 @@ internal sealed record PeerIdentity
             ClusterProtocol = reader.AtEnd ? ProtocolVersion.Unmarked : reader.ReadInt32(),
             PostponesUpgrade = !reader.AtEnd && reader.ReadBool(),
             ClaimsAcceptor = !reader.AtEnd && reader.ReadBool(),
+            Members = reader.AtEnd ? [] : [.. reader.ReadBytes().ToArray().Select(id => (int)id)],
             ReadAt = TimeProvider.System.GetTimestamp(),
         };
 }

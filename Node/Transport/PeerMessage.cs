@@ -105,6 +105,9 @@ internal sealed record NodeReport(long ClockMs, int Trouble, ReadOnlyMemory<byte
 
     /// <summary>Whether it is fetching a snapshot. The leader must keep its log for that, even if another node is the sender.</summary>
     public bool IsCopying { get; init; }
+
+    /// <summary>Whether it has a backlog of committed entries, so that it should not lead.</summary>
+    public bool IsBehind { get; init; }
 }
 
 /// <summary>The mark of a node's file (ADR 9).</summary>

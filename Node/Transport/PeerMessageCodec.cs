@@ -107,6 +107,7 @@ internal static class PeerMessageCodec
                 writer.WriteSigned(m.Holdings.Last.Value);
                 writer.WriteSigned(m.Holdings.MissingCount);
                 writer.WriteBool(m.IsCopying);
+                writer.WriteBool(m.IsBehind);
                 writer.WriteUnsigned((ulong)m.Marks.Count);
                 foreach (var mark in m.Marks)
                 {
@@ -605,6 +606,7 @@ internal static class PeerMessageCodec
                     Suspects = reader.ReadTexts(),
                     Holdings = new(ReadIndex(ref reader), ReadIndex(ref reader), reader.ReadInt32()),
                     IsCopying = reader.ReadBool(),
+                    IsBehind = reader.ReadBool(),
                     Marks = ReadMarks(ref reader),
                 };
             case MessageKind.SnapshotRequest:

@@ -106,6 +106,19 @@ internal sealed class ClusterClient : IDisposable
     public Task<HttpStatusCode> SendAsync(Uri node, HttpMethod method, string path, CancellationToken cancellation) =>
         SendAsync(node, new(method, new Uri(node, path)), (response, _, _) => Task.FromResult(response.StatusCode), cancellation);
 
+    /// <summary>Gets whether a node knows its cluster. One with a new log does not, until it is added. No token is required.</summary>
+    public Task<bool> IsInClusterAsync(Uri node, CancellationToken cancellation) =>
+        SendAsync(
+            node,
+            new(HttpMethod.Get, new Uri(node, "/health/live")),
+            async (response, body, limit) =>
+            {
+                _ = await ParseAsync<HealthStatus>(response, body, limit);
+                return NodeHttp.ClusterIdOf(response) != Guid.Empty.ToString();
+            },
+            cancellation
+        );
+
     /// <summary>Gets whether a node is ready. No token is required.</summary>
     public Task<HealthStatus> GetReadinessAsync(Uri node, CancellationToken cancellation) =>
         SendAsync(

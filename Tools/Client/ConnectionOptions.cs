@@ -110,6 +110,7 @@ internal sealed partial class ConnectionOptions
         {
             Csv = parsed.GetValue(_csv),
             IsTimeoutGiven = IsGiven(parsed, _timeout),
+            Notes = parsed.InvocationConfiguration.Error,
         };
 
     /// <summary>Parses a node's address; reports an error if it is invalid.</summary>
@@ -244,6 +245,9 @@ internal sealed record ConnectionSettings(
     /// <summary>Whether the user has set <see cref="Timeout"/>.</summary>
     public bool IsTimeoutGiven { get; init; }
 
+    /// <summary>Receives remarks for the user.</summary>
+    public TextWriter Notes { get; init; } = TextWriter.Null;
+
     /// <summary>The time limit to ask for if statements can take long: the user's, or else the given one.</summary>
     public TimeSpan TimeoutOr(TimeSpan byDefault) => IsTimeoutGiven ? Timeout : byDefault;
 
@@ -256,19 +260,41 @@ internal sealed record ConnectionSettings(
     /// <param name="atLeast">Minimum timeout, for slow requests.</param>
     public ClusterClient Connect(TimeSpan atLeast = default) => new(Timeout > atLeast ? Timeout : atLeast, Token, Trust, Urls);
 
-    /// <summary>Returns the first node that responds, from the addresses given by the user or, without any, the default ports.</summary>
+    /// <summary>
+    /// Returns the first node that responds, from the addresses given by the user or, without any, the default ports. A node that is in no
+    /// cluster yet is skipped unless all are, because it knows neither the data nor the tokens.
+    /// </summary>
     /// <exception cref="NodeFailure">No node responded; this is the first node's error.</exception>
     public async Task<Uri> FindNodeAsync(CancellationToken cancellation)
     {
         using var client = Connect();
-        Uri[] candidates = Urls.Count > 0 ? [.. Urls] : [.. Enumerable.Range(0, PortsTried).Select(NodeAt)];
-        return (
-            await client.FailOverAsync(
-                candidates,
-                TimeSpan.Zero,
-                node => client.GetAsync<HealthStatus>(node, "/health/live", cancellation),
-                cancellation
-            )
-        ).Node;
+        List<Uri> candidates = Urls.Count > 0 ? [.. Urls] : [.. Enumerable.Range(0, PortsTried).Select(NodeAt)];
+        List<Uri> waiting = [];
+        try
+        {
+            do
+            {
+                var (node, isFormed) = await client.FailOverAsync(
+                    [.. candidates],
+                    TimeSpan.Zero,
+                    n => client.IsInClusterAsync(n, cancellation),
+                    cancellation
+                );
+                if (isFormed)
+                {
+                    waiting.ForEach(skipped => Notes.WriteLine($"distdb: Skipped {skipped.Authority}, which is in no cluster yet."));
+                    return node;
+                }
+
+                waiting.Add(node);
+                candidates.RemoveRange(0, candidates.IndexOf(node) is >= 0 and var position ? position + 1 : candidates.Count);
+            } while (candidates.Count > 0);
+        }
+        catch (NodeFailure) when (waiting.Count > 0)
+        {
+            // No other node responds, and the one that waits can at least say why it does.
+        }
+
+        return waiting[0];
     }
 }

@@ -1,4 +1,6 @@
+using DistDb.Node;
 using DistDb.Node.Platform;
+using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tools.Launcher;
@@ -47,6 +49,30 @@ internal sealed class ClusterFolder(string path)
         foreach (var file in files.Where(File.Exists))
         {
             File.Delete(file);
+        }
+    }
+
+    /// <summary>
+    /// The members according to the first node's log; null if there is none, or if that node has to report a problem itself.
+    /// </summary>
+    public Membership? ReadMembers()
+    {
+        var first = Enumerable.Range(0, NodeLocation.NodeCountMax + 1).Select(id => new NodeId(id)).Cast<NodeId?>();
+        if (first.FirstOrDefault(id => NodeFolder.HasLog(Root, id!.Value)) is not { } node)
+        {
+            return null;
+        }
+
+        try
+        {
+            using var locked = NodeLock.Acquire(NodeFolder.PathOf(Root, node));
+            using var log = RaftStorage.Open(new NodeFolder(Root, node).RaftLogPath, node, new());
+            return log.Membership;
+        }
+        catch (Exception e) when (e is NodeLockedException or RaftStorageException or IOException)
+        {
+            // The node's start fails for the same reason, and its log explains it.
+            return null;
         }
     }
 

@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using DistDb.Node.Api;
 using DistDb.Node.Platform;
+using DistDb.Node.Storage;
 using DistDb.Node.Tls;
 
 namespace DistDb.Tools.Launcher;
@@ -110,6 +111,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
                 plan.Folder.Clear();
             }
 
+            RequireFittingMembers();
             plan.Folder.CreateLogs(plan.Ids);
             if (plan.HasTls)
             {
@@ -120,6 +122,37 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
         {
             throw new ToolException(
                 $"The folder {plan.Folder.Root} cannot be used ({e.Message.TrimEnd('.')}); use another --data folder.",
+                ExitCode.Failure
+            );
+        }
+    }
+
+    /// <summary>A larger <c>n</c> grows the cluster. A smaller one would leave members down, and could cost the majority.</summary>
+    private void RequireFittingMembers()
+    {
+        if (plan.Folder.ReadMembers() is not { } stored)
+        {
+            return;
+        }
+
+        var (root, ids) = (plan.Folder.Root, stored.Members.Select(member => member.Id.Value).ToList());
+        var cluster = $"The cluster in {root} has the members {string.Join(", ", ids)}";
+        const string Fresh = "To delete its data and start a new cluster, add --fresh.";
+        if (ids.FindAll(id => id > plan.NodeCount && NodeFolder.HasLog(root, new(id))) is [.., var last])
+        {
+            throw new ToolException(
+                $"{cluster}, but <n> is {plan.NodeCount}. Nothing was started. To shrink the cluster, start it with <n> = {last}, and run "
+                    + $"\"distdb members remove {last}\". {Fresh}",
+                ExitCode.Failure
+            );
+        }
+
+        var removed = plan.Ids.Where(id => !ids.Contains(id) && stored.Removed.ContainsKey(new(id)) && NodeFolder.HasLog(root, new(id)));
+        if (removed.Select(id => NodeFolder.PathOf(root, new(id))).FirstOrDefault() is { } old)
+        {
+            throw new ToolException(
+                $"{cluster}, and {old} belongs to a node that was removed. Nothing was started. To add that node again, delete its "
+                    + $"directory. {Fresh}",
                 ExitCode.Failure
             );
         }

@@ -170,6 +170,7 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
             DISTDB_START="{(id == 0 ? "master" : $"node {id}")} {Nodes.Count - 1}"
             DISTDB_DATA=/var/lib/distdb
             DISTDB_LOG_FORMAT=systemd
+            DISTDB_SCHEMA_CHANGES=forward
 
             DISTDB_HOST={WildcardFor(Nodes)}
             DISTDB_PORT={Nodes[id].Port}

@@ -39,11 +39,12 @@ internal sealed class CheckedExecution(DistDbConnection connection, DatabaseAnsw
             _enforcement = database.ForeignKeys ? Enforcement.OffInRehearsal : Enforcement.OffInDatabase;
         }
 
-        // In a rehearsal, the check at the end also replaces the commit's check of deferred foreign keys, if SQLite can run it.
+        // In a rehearsal, the check at the end also replaces the commit's check of deferred foreign keys.
         var checksEnd = file.Statements.Any(statement => RunsUnenforced(statement, database));
         if (checksEnd || (isRehearsal && database.ForeignKeys))
         {
-            checksEnd |= await _keys.TryAcceptOrphansAsync(cancellation);
+            await _keys.AcceptOrphansAsync(cancellation);
+            checksEnd = true;
         }
 
         _unchecked.Clear();

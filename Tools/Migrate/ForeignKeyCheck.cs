@@ -7,7 +7,25 @@ namespace DistDb.Tools.Migrate;
 /// <summary>Examines foreign keys within a migration's transaction. Queries throw <see cref="DistDbException"/>.</summary>
 internal sealed class ForeignKeyCheck(DistDbConnection connection)
 {
-    private const string OrphansSql = """SELECT "table", parent, count(*), max(rowid) FROM pragma_foreign_key_check GROUP BY 1, 2""";
+    private const string OrphansSql = """SELECT "table", parent, count(*), max(rowid) FROM pragma_foreign_key_check(?) GROUP BY 1, 2""";
+
+    private const string ChildrenSql = """
+        SELECT name FROM main.sqlite_master AS m WHERE type = 'table' AND EXISTS (SELECT 1 FROM pragma_foreign_key_list(m.name))
+        """;
+
+    /// <summary>
+    /// Selects the parent of each foreign key of <c>?1</c>, a condition for the rows that use the key, and a query for their parent row.
+    /// The unary plus makes the parent's affinity and collation apply, as in SQLite. A key to a missing column cannot be checked at all.
+    /// </summary>
+    private const string KeysSql = """
+        SELECT f."table", group_concat(format('c."%w" IS NOT NULL', f."from"), ' AND '),
+            iif(count(k.name) = 0, 'SELECT 1 WHERE 0', format('SELECT 1 FROM main."%w" AS p WHERE ', f."table")
+                || group_concat(format('p."%w" = +c."%w"', k.name, f."from"), ' AND '))
+        FROM pragma_foreign_key_list(?1) AS f
+        LEFT JOIN pragma_table_xinfo(f."table") AS k ON coalesce(k.name = f."to" COLLATE NOCASE, k.pk = f.seq + 1)
+        GROUP BY f.id
+        HAVING count(k.name) = count(*) OR NOT EXISTS (SELECT 1 FROM pragma_table_xinfo(f."table"))
+        """;
 
     /// <summary>Selects the foreign keys that change rows when their parent is deleted.</summary>
     private const string OnDeleteSql = "f.on_delete IN ('CASCADE', 'SET NULL', 'SET DEFAULT')";
@@ -22,20 +40,14 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     // The rows without a parent that the migration has found. Only counts survive a rebuild, which may change rowids.
     private Dictionary<(string Table, string Parent), long> _orphanCounts = [];
 
+    // The tables that had a foreign key to a column which is not unique before the file. SQLite refuses to check them.
+    private readonly HashSet<string> _mismatched = new(StringComparer.OrdinalIgnoreCase);
+
     /// <summary>Notes the rows that have no parent now. They are not the migration's fault.</summary>
-    /// <returns>False if SQLite cannot check them, because a foreign key refers to no unique column.</returns>
-    public async Task<bool> TryAcceptOrphansAsync(CancellationToken cancellation)
+    public async Task AcceptOrphansAsync(CancellationToken cancellation)
     {
-        _orphanCounts = [];
-        try
-        {
-            _orphanCounts = await CountAsync(cancellation);
-            return true;
-        }
-        catch (DistDbException e) when (e.Code == ErrorCodes.SqlError)
-        {
-            return false;
-        }
+        _mismatched.Clear();
+        _orphanCounts = await CountAsync(cancellation, acceptsMismatch: true);
     }
 
     /// <summary>Forgets the accepted rows that are gone by now, which would otherwise hide as many new ones.</summary>
@@ -138,19 +150,59 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
         return null;
     }
 
-    private async Task<Dictionary<(string Table, string Parent), long>> CountAsync(CancellationToken cancellation) =>
-        (await ListOrphansAsync(cancellation)).ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
+    private async Task<Dictionary<(string Table, string Parent), long>> CountAsync(
+        CancellationToken cancellation,
+        bool acceptsMismatch = false
+    ) => (await ListOrphansAsync(cancellation, acceptsMismatch)).ToDictionary(row => (row[0].Text, row[1].Text), row => row[2].Integer);
 
-    private async Task<List<SqlValue[]>> ListOrphansAsync(CancellationToken cancellation)
+    /// <summary>Returns each table that has rows without a parent, the parent, the number of those rows, and a rowid or null.</summary>
+    private async Task<List<SqlValue[]>> ListOrphansAsync(CancellationToken cancellation, bool acceptsMismatch = false)
     {
         try
         {
-            return (await connection.QueryAsync(OrphansSql, cancellation)).Rows;
+            return (await connection.QueryAsync(OrphansSql.Replace("(?)", "", StringComparison.Ordinal), cancellation)).Rows;
         }
-        catch (DistDbException e) when (e.Message.StartsWith("foreign key mismatch", StringComparison.Ordinal))
+        catch (DistDbException e) when (IsMismatch(e))
         {
-            e.Advice = "The file cannot be checked for orphans. Begin it by creating a unique index on the parent's columns.";
-            throw;
+            // One such table fails the check of all, so each is checked alone.
         }
+
+        List<SqlValue[]> orphans = [];
+        foreach (var table in (await connection.QueryAsync(ChildrenSql, cancellation)).Rows.Select(row => row[0].Text))
+        {
+            try
+            {
+                orphans.AddRange((await connection.QueryAsync(OrphansSql, cancellation, table)).Rows);
+            }
+            catch (DistDbException e) when (IsMismatch(e) && (acceptsMismatch || _mismatched.Contains(table)))
+            {
+                _mismatched.Add(table);
+                orphans.AddRange(await ListOrphansByJoinAsync(table, cancellation));
+            }
+            catch (DistDbException e) when (IsMismatch(e))
+            {
+                e.Advice = "The file cannot be checked for orphans. Create a unique index on the parent's columns together with that key.";
+                throw;
+            }
+        }
+
+        return orphans;
+
+        static bool IsMismatch(DistDbException e) => e.Message.StartsWith("foreign key mismatch", StringComparison.Ordinal);
+    }
+
+    private async Task<IEnumerable<SqlValue[]>> ListOrphansByJoinAsync(string table, CancellationToken cancellation)
+    {
+        Dictionary<string, long> counts = [];
+        foreach (var key in (await connection.QueryAsync(KeysSql, cancellation, table)).Rows)
+        {
+            var sql = $"SELECT count(*) FROM main.{SqlName.Quote(table)} AS c WHERE {key[1].Text} AND NOT EXISTS ({key[2].Text})";
+            counts[key[0].Text] =
+                counts.GetValueOrDefault(key[0].Text) + (await connection.QueryAsync(sql, cancellation)).Rows[0][0].Integer;
+        }
+
+        return counts.Select(parent =>
+            (SqlValue[])[SqlValue.From(table), SqlValue.From(parent.Key), SqlValue.From(parent.Value), SqlValue.Null]
+        );
     }
 }

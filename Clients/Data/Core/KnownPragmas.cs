@@ -23,7 +23,9 @@ internal enum PragmaUse
     /// <summary>Describe the content, which is the same on every replica. The argument selects what. Also allowed in writes.</summary>
     DescribeContent,
 
-    /// <summary>Request maintenance, which nodes do automatically. Returns what SQLite returns if there is nothing to do.</summary>
+    /// <summary>
+    /// Request maintenance, which the node does outside of the statement. Returns what SQLite returns if there is nothing to do.
+    /// </summary>
     Maintain,
 
     /// <summary>Read or set a value that is stored in the database file and replicated.</summary>
@@ -42,6 +44,9 @@ internal static class KnownPragmas
     public const string Encoding = "encoding";
     public const string SecureDelete = "secure_delete";
     public const string BusyTimeout = "busy_timeout";
+    public const string FreelistCount = "freelist_count";
+    public const string IncrementalVacuum = "incremental_vacuum";
+    public const string Optimize = "optimize";
     public const string WalCheckpoint = "wal_checkpoint";
 
     /// <summary>Boolean settings that change the results of statements, or that an application may rely on.</summary>
@@ -67,7 +72,7 @@ internal static class KnownPragmas
         "compile_options",
         DataVersion,
         DatabaseList,
-        "freelist_count",
+        FreelistCount,
         "function_list",
         "hard_heap_limit",
         "max_page_count",
@@ -120,7 +125,7 @@ internal static class KnownPragmas
             "table_info",
             "table_xinfo",
         ],
-        [PragmaUse.Maintain] = ["incremental_vacuum", "optimize", "shrink_memory", WalCheckpoint],
+        [PragmaUse.Maintain] = [IncrementalVacuum, Optimize, "shrink_memory", WalCheckpoint],
         [PragmaUse.Stored] = ["application_id", "user_version"],
         [PragmaUse.Transaction] = [Pragma.DeferForeignKeys, Pragma.ForeignKeys, Pragma.LegacyAlterTable],
     }

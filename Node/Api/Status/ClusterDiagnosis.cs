@@ -82,6 +82,7 @@ internal static class ClusterDiagnosis
         Diagnosis[] common =
         [
             Nodes(status),
+            .. NotJoined(status, nodes),
             Majority(status),
             Master(status),
             Writes(nodes),
@@ -231,6 +232,15 @@ internal static class ClusterDiagnosis
 
     private static Diagnosis Nodes(ClusterStatus status)
     {
+        if (status.Nodes.All(n => n.Reachable) && status.Nodes.Any(n => n.Status is { AwaitsRestore: true, Leader: not null }))
+        {
+            return Diagnosis.Of(
+                ProblemKind.RestoreUnfinished,
+                "All nodes run, but the cluster has not been restored from its backup (--restore-from).",
+                $"The log of node {status.Master} shows the progress, or why the restore fails. It is retried automatically."
+            );
+        }
+
         var summary = ClusterSummary.Of(status);
         var areAllServing = status.Leader is not null && status.Nodes.All(n => n.Reachable && n.Status?.Ready != false);
         return summary.IsGood
@@ -240,6 +250,19 @@ internal static class ClusterDiagnosis
                 summary.Text,
                 "Start nodes that are down. If a node is not ready, its log and distdb health --url tell you why."
             );
+    }
+
+    private static IEnumerable<Diagnosis> NotJoined(ClusterStatus status, NodeStatus[] nodes)
+    {
+        if (nodes.SelectMany(n => n.AwaitedNodes ?? []).Except(status.Nodes.Select(n => n.Id)).Order().ToList() is [_, ..] ids)
+        {
+            yield return Diagnosis.Of(
+                ProblemKind.NodesNotJoined,
+                $"The cluster was formed with a smaller <n>, and these nodes have not joined: {string.Join(", ", ids)}. They have no copy "
+                    + "of the data.",
+                "Start them with empty data directories, or restart the other nodes with the earlier <n>."
+            );
+        }
     }
 
     /// <summary>The databases that all reachable nodes have to replace; usually none. Those under an alarm have their own result.</summary>
@@ -265,12 +288,17 @@ internal static class ClusterDiagnosis
     private static Diagnosis[] DiskSpace(NodeStatus[] nodes)
     {
         const string Good = "All nodes have enough free space.";
-        const string Advice =
-            "Delete rows, drop tables or databases, or add disk space. A node needs its reserve, and room for a copy of all databases.";
+        var advice =
+            "Delete rows, drop tables or databases, or add disk space. A node needs its reserve, and room for a copy of all databases."
+            + (
+                nodes.Any(n => n.Machine?.DiskKeptBytes > 0)
+                    ? " If backups and the archive have taken the space, deleting data does not help; restart with a lower --backup-keep."
+                    : ""
+            );
         var databaseBytes = nodes.Max(n => n.Machine?.DatabaseBytes ?? 0);
         return Either(
-            Check(ProblemKind.DiskFull, nodes, DescribeFull, Good, Advice),
-            Check(ProblemKind.DiskLow, nodes, n => DescribeFull(n) is null ? DescribeLow(n.Machine) : null, Good, Advice)
+            Check(ProblemKind.DiskFull, nodes, DescribeFull, Good, advice),
+            Check(ProblemKind.DiskLow, nodes, n => DescribeFull(n) is null ? DescribeLow(n.Machine) : null, Good, advice)
         );
 
         static string? DescribeFull(NodeStatus node) =>

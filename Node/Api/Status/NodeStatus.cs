@@ -89,6 +89,12 @@ internal sealed record NodeStatus
     /// <summary>The first databases that are under an alarm; null if there is none.</summary>
     public IReadOnlyList<AlarmStatus>? Alarms { get; init; }
 
+    /// <summary>The ids of the nodes that its <c>n</c> includes, but that have not joined the cluster; null if there are none.</summary>
+    public IReadOnlyList<int>? AwaitedNodes { get; init; }
+
+    /// <summary>Whether it waits for the cluster's first data from <c>--restore-from</c>.</summary>
+    public bool AwaitsRestore { get; init; }
+
     /// <summary>The cluster's id; null until the first leader has assigned it.</summary>
     public required Guid? ClusterId { get; init; }
 

@@ -24,6 +24,8 @@ internal enum ProblemKind
 {
     NodeUnavailable,
     NodeRepairing,
+    NodesNotJoined,
+    RestoreUnfinished,
     NoMajority,
     MasterDown,
     WritesBlocked,
@@ -78,6 +80,8 @@ internal sealed record ProblemDefinition(ProblemKind Kind, string Check, Severit
     [
         new(ProblemKind.NodeUnavailable, "nodes", Critical, "Not all nodes are available", "a-node-is-down"),
         new(ProblemKind.NodeRepairing, "nodes", Error, "A node is repairing or copying databases", "a-database-file-is-damaged"),
+        new(ProblemKind.NodesNotJoined, "members", Error, "The cluster has fewer members than intended", "nodes-have-not-joined"),
+        new(ProblemKind.RestoreUnfinished, "nodes", Critical, "The cluster waits for its backup", "a-restore-does-not-finish"),
         new(ProblemKind.NoMajority, "majority", Critical, "There is no majority", "no-majority"),
         new(ProblemKind.MasterDown, "master", Error, "The master is down", "the-master-is-down"),
         new(ProblemKind.WritesBlocked, "writes", Error, "Writes are blocked", "writes-are-blocked"),

@@ -93,6 +93,8 @@ internal sealed class StatusBuilder(
                             .Take(AlarmsMax)
                             .Select(a => new AlarmStatus(a.Key, a.Value.Index, a.Value.Reason)),
                     ],
+            AwaitedNodes = topology.AwaitedNodes is [_, ..] awaited ? [.. awaited.Select(node => node.Value)] : null,
+            AwaitsRestore = view.AwaitsRestore,
             ClusterId = topology.ClusterId == Guid.Empty ? null : topology.ClusterId,
             Timeline = listsDatabases && topology.Timeline is { } timeline ? TimelineStatus.Of(timeline) : null,
             Peers = [.. topology.Peers.Select(peer => Peer(peer, view.CommitIndex))],

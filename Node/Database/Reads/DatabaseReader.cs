@@ -35,6 +35,7 @@ internal sealed class DatabaseReader : IDisposable
     public DatabaseReader(string path, DatabaseOptions options, bool foreignKeys)
     {
         _connection = Connection.OpenReader(path, options.Library, foreignKeys, options.BusyTimeout, options.Extensions);
+        _connection.Requests = options.Requests;
         _statements = new(_connection, options.StatementCacheSize);
         _runner = new(_connection) { RowBytesMax = options.ResultBytesMax };
         _innerQueries = new(_connection);

@@ -1,3 +1,4 @@
+using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using static DistDb.Data.Core.KnownPragmas;
@@ -95,7 +96,12 @@ internal static class PragmaRules
             case PragmaUse.Maintain when pragma.Name == WalCheckpoint:
                 sql = "SELECT 0 AS busy, 0 AS log, 0 AS checkpointed";
                 return null;
+            case PragmaUse.Read when pragma is { Name: FreelistCount, Argument: null } && AwaitsVacuum(connection):
+                // The pages are returned after the transaction, so a loop that waits for 0 would never end.
+                sql = $"SELECT 0 AS {FreelistCount}";
+                return null;
             case PragmaUse.Maintain:
+                Request(pragma, connection);
                 sql = $"SELECT NULL AS {pragma.Name} WHERE 0";
                 return null;
             case (PragmaUse.Read or PragmaUse.Tune or PragmaUse.Transaction) and var use when pragma.Argument is not null:
@@ -130,6 +136,36 @@ internal static class PragmaRules
     /// <exception cref="StorageFailedException">The storage failed.</exception>
     public static string SelectDataVersion(Connection connection) =>
         $"SELECT {ReadValue(connection, "SELECT applied_index FROM _distdb_state")} AS {DataVersion}";
+
+    /// <summary>Whether it is a <c>PRAGMA optimize</c> whose flags ask for an analysis, and not only for a list.</summary>
+    public static bool Optimizes(Pragma? pragma) =>
+        pragma is { Name: Optimize }
+        && (
+            pragma.Argument?.ToUpperInvariant() switch
+            {
+                null => 2,
+                ['0', 'X', .. var hex] => int.TryParse(hex, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out var flags)
+                    ? flags
+                    : 0,
+                var number => int.TryParse(number, CultureInfo.InvariantCulture, out var flags) ? flags : 0,
+            } & 3
+        ) == 2;
+
+    /// <summary>Outside of a transaction, the read service runs <c>PRAGMA optimize</c> itself, so that it can wait for it.</summary>
+    private static void Request(Pragma pragma, Connection connection)
+    {
+        if (pragma.Name == IncrementalVacuum)
+        {
+            connection.Requests.Vacuum(connection.Path);
+        }
+        else if (Optimizes(pragma) && connection.InTransaction && !connection.Authorizer.IsReplaying)
+        {
+            connection.Requests.Analyze(connection.Path, rowsMin: 0);
+        }
+    }
+
+    private static bool AwaitsVacuum(Connection connection) =>
+        connection is { InTransaction: true, Authorizer.IsInWrite: false } && connection.Requests.AwaitsVacuum(connection.Path);
 
     private static string Read(Connection connection, string name) => ReadValue(connection, $"PRAGMA {name}");
 

@@ -5,11 +5,14 @@ using DistDb.Node.Commands;
 namespace DistDb.Node.Database.Statements;
 
 /// <summary>
-/// Completes SQLite's error message if a statement uses a feature that the bundled SQLite lacks and other builds have. The advice says what
-/// to write instead.
+/// Completes SQLite's error message if a statement uses a feature that the bundled SQLite lacks and other databases have. The advice says
+/// what to write instead.
 /// </summary>
 internal static partial class SqlAdvice
 {
+    private const string ChooseDatabase =
+        "Choose the database with \"database\" in the request, Database in the connection string, or .use in distdb shell.";
+
     private static readonly string[] _otherStatements = ["INSERT", "REPLACE", "SELECT", "CREATE"];
 
     /// <summary>Adds advice to an error if there is some.</summary>
@@ -41,6 +44,20 @@ internal static partial class SqlAdvice
             {
                 Detail = $"{detail} (SQLite's diagnostic tables are not available).",
             },
+            var detail when QualifiedTable().IsMatch(detail) || UnknownDatabase().IsMatch(detail) => failure with
+            {
+                Detail = $"{detail}. A statement uses one database, so omit its name from the SQL. {ChooseDatabase}",
+            },
+            var detail when IsSyntaxErrorAt(detail, sql, "USE") => failure with
+            {
+                Detail = $"{detail}. SQLite has no USE. {ChooseDatabase}",
+            },
+            var detail when IsSyntaxErrorAt(detail, sql, "SHOW") => failure with
+            {
+                Detail =
+                    $"{detail}. SQLite has no SHOW. List the tables with SELECT name FROM sqlite_schema WHERE type = 'table', and the "
+                    + "databases with GET /databases. In distdb shell, use .tables and .databases.",
+            },
             "cannot create triggers on shadow tables" => new(
                 FailureCode.Forbidden,
                 "Triggers on the shadow tables of virtual tables are not available: writes to the virtual table could fail.",
@@ -48,6 +65,9 @@ internal static partial class SqlAdvice
             ),
             _ => failure,
         };
+
+    private static bool IsSyntaxErrorAt(string detail, string sql, string firstWord) =>
+        detail.EndsWith(": syntax error", StringComparison.Ordinal) && new SqlTokens(sql).IsKeyword(firstWord);
 
     /// <summary>Whether a statement is libSQL's <c>ALTER TABLE t ALTER COLUMN a TO a ...</c>.</summary>
     private static bool IsAlterColumnTo(string sql)
@@ -94,6 +114,12 @@ internal static partial class SqlAdvice
 
     [GeneratedRegex("^near \"(ORDER|LIMIT)\": syntax error$", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex OrderOrLimit();
+
+    [GeneratedRegex(@"^no such table: (?!(main|temp)\.)[a-z0-9_-]+\.", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex QualifiedTable();
+
+    [GeneratedRegex("^unknown database ")]
+    private static partial Regex UnknownDatabase();
 
     [GeneratedRegex("^(too many SQL variables$|variable number must be between)")]
     private static partial Regex TooManyParameters();

@@ -97,6 +97,8 @@ internal static class SqliteErrors
             $"{refusal.Message} Nothing was changed; "
                 + refusal.Use switch
                 {
+                    _ when refusal.IsOfArchive =>
+                        "wait until old backups and their archive expire, or ask the operator to add disk space or to lower --backup-keep.",
                     DiskUse.Temporary => "make room: delete rows, drop tables or databases, or add disk space.",
                     DiskUse.Write => "write less, or make room: delete rows, drop tables or databases, or add disk space.",
                     DiskUse.Cleanup => "delete fewer rows at a time, drop a table or database, or add disk space.",

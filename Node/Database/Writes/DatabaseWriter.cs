@@ -56,7 +56,7 @@ internal sealed class DatabaseWriter : IDisposable
 
     private DatabaseWriter(Connection connection, DatabaseOptions options, bool foreignKeys)
     {
-        _connection = connection;
+        (_connection, connection.Requests) = (connection, options.Requests);
         var name = System.IO.Path.GetFileNameWithoutExtension(connection.Path);
         if (name == DatabaseName.HistoryQuery.Value)
         {
@@ -81,7 +81,16 @@ internal sealed class DatabaseWriter : IDisposable
         _savepoint = new(connection, _transaction, _schema, _changes, _changeLog);
         _statements = new(connection, _cache, _schema, _changes, _compactor, options, foreignKeys);
         _steps = new(connection, _transaction, _statements);
-        _writes = new(connection, _transaction, _savepoint, Cluster is null ? null : new(Cluster), _statements, _size, _changeLog);
+        _writes = new(
+            connection,
+            _transaction,
+            _savepoint,
+            Cluster is null ? null : new(Cluster),
+            _statements,
+            _size,
+            _changeLog,
+            new(connection, _schema)
+        );
     }
 
     /// <summary>The path of the file.</summary>
@@ -276,9 +285,9 @@ internal sealed class DatabaseWriter : IDisposable
             outcome = new WriteOutcome.Failed(refusal);
         }
 
-        if (outcome is WriteOutcome.Succeeded { Effect: var effect })
+        if (outcome is WriteOutcome.Succeeded { Effect: var effect, Logged: var logged })
         {
-            _executed.Add(new(command, effect));
+            _executed.Add(new(logged is null ? command : command with { Statements = logged }, effect));
             LastTransaction = command.Interactive?.Transaction;
         }
 
@@ -518,6 +527,11 @@ internal sealed class DatabaseWriter : IDisposable
         {
             // An interactive transaction would have to be executed again.
             return false;
+        }
+
+        if (_connection.Requests.TakeVacuum(Path))
+        {
+            _compactor.Request();
         }
 
         var isBusy = _compactor.IsDue() && _compactor.Run();

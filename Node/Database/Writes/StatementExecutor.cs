@@ -466,6 +466,11 @@ internal sealed class StatementExecutor(
             }
 
             change.AddTo(changes);
+            if (Scope.Mode == ExecutionMode.Proposal && run.Prepared!.Summary.Operation == "CREATE INDEX")
+            {
+                // An index without statistics can displace a better one that has them.
+                connection.Requests.Analyze(connection.Path, rowsMin: long.MaxValue);
+            }
         }
 
         // Any other write ends at its first failure, and WriterSchema forgets what is necessary at the end of its savepoint. The same holds

@@ -19,7 +19,8 @@ internal sealed class WriteExecutor(
     OperationExecutor? operations,
     StatementExecutor statements,
     SizeLimit size,
-    ChangeLog changeLog
+    ChangeLog changeLog,
+    StatisticsTable statistics
 ) : IDisposable
 {
     private readonly IdempotencyStore _requests = new(connection);
@@ -47,6 +48,13 @@ internal sealed class WriteExecutor(
                 : new WriteOutcome.Failed(
                     new(FailureCode.Conflict, "The cluster still uses the protocol of version 0.5. Nothing was purged; finish the upgrade.")
                 );
+        }
+
+        if (StatisticsUpdate.FindRowsMin(command) is { } rowsMin)
+        {
+            return statistics.FindOutdated(rowsMin) is [_, ..] tables
+                ? UpdateStatistics(entry, tables, ordinal)
+                : new WriteOutcome.Duplicate([], Index: 0);
         }
 
         if (command.Offline is { } offline && (rights.IsTentative ? _receipts.IsDecided(offline) : !_receipts.Accepts(offline)))
@@ -112,6 +120,11 @@ internal sealed class WriteExecutor(
         if (ChangePurge.FindTimeMs(command) is { } upToMs)
         {
             return PurgeChanges(entry, upToMs, ordinal);
+        }
+
+        if (StatisticsUpdate.FindTables(command) is { } tables)
+        {
+            return UpdateStatistics(entry, tables, ordinal);
         }
 
         try
@@ -217,6 +230,19 @@ internal sealed class WriteExecutor(
 
         savepoint.Release(entry);
         return new([new(0, 0, null)], default);
+    }
+
+    private WriteOutcome UpdateStatistics(EntryContext entry, List<string> tables, int ordinal)
+    {
+        savepoint.Begin(ordinal);
+        if (statistics.Analyze(tables) is { } failure)
+        {
+            savepoint.Rollback();
+            return new WriteOutcome.Failed(failure);
+        }
+
+        savepoint.Release(entry);
+        return new WriteOutcome.Succeeded([new(0, 0, null)], default) { Logged = [StatisticsUpdate.AnalysisOf(tables)] };
     }
 
     /// <summary>The leader and the replicas share this path, so that they write the same. Only the leader may refuse the result.</summary>

@@ -8,10 +8,25 @@ namespace DistDb.Node.Replication.Consensus;
 
 /// <summary>
 /// Which voters should lead: those with the fewest suspect files, because they execute no writes to those, and of these, those with
-/// room on their disk. Thread safe.
+/// room on their disk that have executed the log. Thread safe, except for <see cref="Sweep"/>.
 /// </summary>
-internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAccount disk, MemberDirectory directory, PeerReports reports)
+internal sealed class LeaderPreference(
+    NodeId self,
+    HealthMonitor health,
+    DiskAccount disk,
+    MemberDirectory directory,
+    PeerReports reports,
+    TimeProvider time
+)
 {
+    /// <summary>A node is behind if it has not executed an entry this long after it has learned of the commit.</summary>
+    private const long BehindMs = 1000;
+
+    // The commit index at the sweeps of the last second, oldest first, and the last one before that.
+    private readonly Queue<(long AtMs, LogIndex Index)> _recentCommits = [];
+    private LogIndex _due;
+    private volatile bool _isBehind;
+
     private enum Fitness
     {
         /// <summary>It cannot even execute a <c>DELETE</c>.</summary>
@@ -22,7 +37,13 @@ internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAc
     }
 
     /// <summary>Whether another voter should lead instead of this node.</summary>
-    public bool HasLowPriority => HasMoreTrouble || LacksRoom || HasWorseDisk;
+    public bool HasLowPriority => HasMoreTrouble || LacksRoom || HasWorseDisk || IsOutpaced;
+
+    /// <summary>Whether this node has a backlog of committed entries. As the leader, it could not write to their databases yet.</summary>
+    public bool IsBehind => _isBehind;
+
+    /// <summary>Whether this node is behind, and an equally good voter is not.</summary>
+    public bool IsOutpaced => IsBehind && TrustedVoters.Any(voter => !reports.IsBehind(voter) && FitnessOf(voter) >= FitnessOf(disk.Room));
 
     /// <summary>Whether another voter has fewer suspect files.</summary>
     public bool HasMoreTrouble => health.Trouble is > 0 and var own && OtherVoters.Any(voter => reports.TroubleOf(voter) < own);
@@ -48,7 +69,21 @@ internal sealed class LeaderPreference(NodeId self, HealthMonitor health, DiskAc
         OtherVoters.Where(voter => reports.TroubleOf(voter) <= Math.Min(health.Trouble, int.MaxValue - 1));
 
     /// <summary>How good a leader a peer is; higher is better.</summary>
-    public (int, int) RankOf(NodeId peer) => (-reports.TroubleOf(peer), (int)FitnessOf(peer));
+    public (int, int, bool) RankOf(NodeId peer) => (-reports.TroubleOf(peer), (int)FitnessOf(peer), !reports.IsBehind(peer));
+
+    /// <summary>Updates <see cref="IsBehind"/>. Called every few dozen milliseconds.</summary>
+    /// <param name="reached">The last entry that all lanes have applied, or have deferred on purpose.</param>
+    public void Sweep(LogIndex committed, LogIndex reached)
+    {
+        var now = time.GetTickMs();
+        _recentCommits.Enqueue((now, committed));
+        while (now - _recentCommits.Peek().AtMs >= BehindMs)
+        {
+            _due = _recentCommits.Dequeue().Index;
+        }
+
+        _isBehind = reached < _due;
+    }
 
     private static Fitness FitnessOf(DiskRoom room) =>
         room.BytesFor(DiskUse.Cleanup) <= 0 ? Fitness.Stuck

@@ -2,7 +2,7 @@ using DistDb.Node.Replication.Consensus;
 
 namespace DistDb.Node.Replication.Integrity;
 
-/// <summary>Transfers leadership away from a node whose files or disk keep it from executing writes (ADR 44).</summary>
+/// <summary>Transfers leadership away from a node whose files, disk or backlog keep it from executing writes (ADR 44).</summary>
 internal sealed partial class LeaderHandover(
     ReplicationOptions options,
     HealthMonitor health,
@@ -19,6 +19,10 @@ internal sealed partial class LeaderHandover(
     /// <summary>Small copies usually arrive at once. Only a longer wait is worth an election.</summary>
     private const long PatienceMs = 2000;
 
+    /// <summary>Followers finish a long write at slightly different times, and report only four times a second.</summary>
+    private const long BacklogPatienceMs = 750;
+
+    private long _abreastAtMs = options.Runtime.Time.GetTickMs();
     private long _transferAtMs = long.MinValue / 2;
     private long _soundAtMs = options.Runtime.Time.GetTickMs();
 
@@ -39,14 +43,20 @@ internal sealed partial class LeaderHandover(
     {
         var now = options.Runtime.Time.GetTickMs();
         _soundAtMs = health.FindFailing(null, file => file.CanRead) is null ? now : _soundAtMs;
+        _abreastAtMs = preference.IsOutpaced ? _abreastAtMs : now;
         if (!raft.Leadership.IsLeader || now - _transferAtMs <= TransferAgainMs)
         {
             return;
         }
 
         // An election pauses the writes of all databases, so one database must have waited for a while.
-        var hasWaited = now - _soundAtMs >= PatienceMs && now - _transferAtMs >= TransferRarelyMs;
-        if (health.IsReplacingAll || (hasWaited && preference.HasMoreTrouble) || preference.LacksRoom || preference.HasWorseDisk)
+        var hasWaited = (now - _soundAtMs >= PatienceMs && preference.HasMoreTrouble) || now - _abreastAtMs >= BacklogPatienceMs;
+        if (
+            health.IsReplacingAll
+            || (hasWaited && now - _transferAtMs >= TransferRarelyMs)
+            || preference.LacksRoom
+            || preference.HasWorseDisk
+        )
         {
             _transferAtMs = now;
             _ = raft.TransferLeadershipAsync();

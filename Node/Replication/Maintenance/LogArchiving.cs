@@ -128,9 +128,7 @@ internal sealed partial class LogArchiving : IDisposable
             {
                 await ConfirmEndAsync(cancellationToken);
                 await CheckAsync(_archiver.IsDue, cancellationToken);
-                var takenBytes = Room.TakenBytes;
                 Sweep(isLast: false);
-                Room.Measure(takenBytes);
                 if (uploading.IsFaulted)
                 {
                     // An internal error, which stops the node.
@@ -239,8 +237,12 @@ internal sealed partial class LogArchiving : IDisposable
     {
         if (!_hasVanished)
         {
+            // First, because the backlog of a node that has just started could take the room of the next backup.
+            Room.Measure();
             using var scope = new DiskScope(DiskUse.Write);
+            var takenBytes = Room.TakenBytes;
             _archiver.Sweep(isLast);
+            Room.NoteCopied(takenBytes);
         }
     }
 

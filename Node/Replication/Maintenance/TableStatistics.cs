@@ -1,142 +1,152 @@
-using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database;
-using DistDb.Node.Raft;
-using DistDb.Node.Replication.Reads;
+using DistDb.Node.Platform;
+using DistDb.Node.Replication.Consensus;
 using DistDb.Node.Replication.Writes;
 using DistDb.Node.Telemetry;
 
 namespace DistDb.Node.Replication.Maintenance;
 
 /// <summary>
-/// On the master, runs <c>ANALYZE</c> for tables with indexes whose number of rows has changed much since the last time, so that SQLite
-/// chooses good query plans. It is an ordinary write, so all nodes have the same statistics and plans.
+/// Keeps the statistics of tables current, so that SQLite chooses good query plans (ADR 63). It sends a <see cref="StatisticsUpdate"/> for
+/// <c>PRAGMA optimize</c>, after a new index, and regularly for each database that has changed. Thread safe, except for
+/// <see cref="Sweep"/>.
 /// </summary>
+/// <param name="interval">See <see cref="MaintenanceOptions.AnalyzeInterval"/>.</param>
 internal sealed partial class TableStatistics(
-    MaintenanceOptions options,
+    TimeSpan interval,
     TimeSpan requestTimeout,
     DatabaseSet databases,
-    ReplicaPosition position,
-    ReadService reads,
+    RaftLoop raft,
+    AppliedState applied,
     WriteService writer,
-    TimeProvider time,
+    NodeRuntime runtime,
     ILogger logger
 )
 {
-    /// <summary>SQLite scans smaller tables fast enough without an index.</summary>
+    /// <summary>
+    /// The node gives smaller tables no first statistics by itself. They would help little, and mislead SQLite as soon as an import has
+    /// filled the table.
+    /// </summary>
     private const int RowsMin = 100;
 
-    /// <summary>
-    /// Other writes to the database wait while <c>ANALYZE</c> reads a table, about 50 ms for this many rows. The statistics of a table that
-    /// grows beyond it remain useful, because they are mostly ratios.
-    /// </summary>
-    private const int RowsMax = 300_000;
+    /// <summary>Programs optimize when they close a connection, which must not hang behind a transaction or a lost majority.</summary>
+    private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(2);
 
-    /// <summary>Smaller changes of a table rarely change a plan.</summary>
-    private const int GrowthMin = 10;
+    private readonly Lock _lock = new();
 
-    private static readonly Statement _findTables = Sql(
-        """
-        SELECT name FROM pragma_table_list AS t
-        WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
-            AND EXISTS (SELECT 1 FROM pragma_index_list(t.name))
-        """
-    );
+    // The last update of each database, and the entry that the database had at its beginning.
+    private readonly Dictionary<string, (Task Task, long Position, long RowsMin)> _updates = [];
+    private long _lastMs = runtime.Time.GetTickMs();
+    private Task _round = Task.CompletedTask;
 
-    private static readonly Statement _findStatistics = Sql("SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_stat1'");
-    private static readonly Statement _readStatistics = Sql("SELECT tbl, max(CAST(stat AS INTEGER)) FROM sqlite_stat1 GROUP BY tbl");
-
-    private long _lastMs = time.GetTickMs();
-
-    // Databases that have not changed since this entry need no look.
-    private long _examinedUpTo;
-    private Task _running = Task.CompletedTask;
-
-    /// <summary>Looks for such tables if the interval has passed. Called every few dozen milliseconds.</summary>
-    /// <param name="isMaster">Whether this node is the master, and ready.</param>
-    public void Sweep(bool isMaster)
+    /// <summary>Does what <c>PRAGMA optimize</c> asks for. If that takes long, it continues in the background.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async Task OptimizeAsync(string database, CancellationToken cancellationToken)
     {
-        if (
-            isMaster
-            && options.AnalyzeInterval > TimeSpan.Zero
-            && _running.IsCompleted
-            && time.GetTickMs() - _lastMs >= options.AnalyzeInterval.TotalMilliseconds
-        )
-        {
-            _lastMs = time.GetTickMs();
-            _running = UpdateAsync().LogFailureAsync(logger, "Updating the statistics of tables");
-        }
+        using var timeout = runtime.Time.DeadlineAfter(_waitMax).CancelAfter(cancellationToken);
+        await UpdateAsync(database, rowsMin: 0).WaitAsync(timeout.Token).SuppressThrowing();
+        cancellationToken.ThrowIfCancellationRequested();
     }
 
-    private async Task UpdateAsync()
+    /// <summary>Called every few dozen milliseconds.</summary>
+    /// <param name="isReady">Whether this node is ready.</param>
+    public void Sweep(bool isReady)
     {
-        var after = _examinedUpTo;
-        _examinedUpTo = position.Applied.Value;
-        foreach (
-            var database in databases.FindChangedAfter(after).Where(n => !DatabaseName.IsStaging(n) && databases.RefusalToWrite(n) is null)
-        )
+        foreach (var (path, rowsMin) in databases.Options.Requests.TakeAnalyses())
         {
-            var known =
-                (await ReadAsync(database, _findStatistics)).Count == 0
-                    ? []
-                    : (await ReadAsync(database, _readStatistics)).ToDictionary(r => r[0].Text, r => r[1].Integer);
-            foreach (var row in await ReadAsync(database, _findTables))
+            if (databases.NameOf(path) is { } database && (rowsMin == 0 || interval > TimeSpan.Zero))
             {
-                var table = row[0].Text;
-                var name = SqlName.Quote(table);
-                if (
-                    await ReadAsync(database, Sql($"SELECT count(*) FROM (SELECT 1 FROM {name} LIMIT {RowsMax + 1})"))
-                        is [[{ Integer: >= RowsMin and <= RowsMax and var count }]]
-                    && !(known.TryGetValue(table, out var before) && count < before * GrowthMin && before < count * GrowthMin)
-                )
-                {
-                    await AnalyzeAsync(database, table, name);
-                }
+                // The request comes from a write that may not be committed yet, so an earlier update does not cover it.
+                _ = UpdateAsync(database, rowsMin, isForced: true);
             }
         }
+
+        var isDue = interval > TimeSpan.Zero && runtime.Time.GetTickMs() - _lastMs >= interval.TotalMilliseconds;
+        if (isDue && isReady && raft.Leadership.IsLeader && _round.IsCompleted)
+        {
+            _lastMs = runtime.Time.GetTickMs();
+            _round = UpdateAllAsync().LogFailureAsync(logger, "Updating the statistics of tables");
+        }
     }
 
-    private async Task AnalyzeAsync(string database, string table, string name)
+    private async Task UpdateAllAsync()
     {
-        var write = new WriteCommand { Database = database, Statements = [Sql($"ANALYZE {name}")] };
-        var result = await writer.WriteAsync(write, requestTimeout, memory: null, CancellationToken.None);
+        lock (_lock)
+        {
+            _updates.Keys.Where(name => !databases.Names.Contains(name)).ToList().ForEach(name => _updates.Remove(name));
+        }
+
+        foreach (var database in databases.FindChangedAfter(0).ToList().TakeWhile(_ => raft.Leadership.IsLeader))
+        {
+            await UpdateAsync(database, RowsMin);
+        }
+    }
+
+    /// <summary>Begins an update, unless the database has not changed since one that has done at least as much.</summary>
+    private Task UpdateAsync(string database, long rowsMin, bool isForced = false)
+    {
+        var mayWrite =
+            raft.Leadership.Leader is not null
+            && applied.Rules.Protocol >= ProtocolVersion.StatisticsUpdates
+            && !applied.Rules.Moves.ContainsKey(database)
+            && !DatabaseName.IsStaging(database)
+            && databases.RefusalToWrite(database) is null;
+        if (!mayWrite)
+        {
+            return Task.CompletedTask;
+        }
+
+        lock (_lock)
+        {
+            var position = databases.PositionOf(database);
+            if (!isForced && _updates.TryGetValue(database, out var last) && last.Position >= position && last.RowsMin <= rowsMin)
+            {
+                return last.Task;
+            }
+
+            var update = runtime
+                .Run(() => SendAsync(database, position, rowsMin))
+                .LogFailureAsync(logger, "Updating the statistics of tables");
+            _updates[database] = (update, position, rowsMin);
+            return update;
+        }
+    }
+
+    private async Task SendAsync(string database, long position, long rowsMin)
+    {
+        var result = await writer.WriteAsync(
+            StatisticsUpdate.Request(database, rowsMin),
+            requestTimeout,
+            memory: null,
+            CancellationToken.None
+        );
+        lock (_lock)
+        {
+            if (_updates.TryGetValue(database, out var last) && (last.Position, last.RowsMin) == (position, rowsMin))
+            {
+                // The update's own entry is no reason for another one, and a failure is.
+                _updates[database] = last with { Position = result is WriteResult.Done done ? Math.Max(position, done.Index.Value) : -1 };
+            }
+        }
+
         if (result is WriteResult.NotDone { Failure: var failure })
         {
-            _examinedUpTo = 0;
-            LogFailed(table, database, failure.Detail);
+            LogFailed(database, failure.Detail);
         }
-        else
+        else if (result is WriteResult.Done { Index.Value: > 0 })
         {
-            LogAnalyzed(table, database);
+            LogAnalyzed(database);
         }
     }
 
-    /// <summary>Reads rows. None if the database cannot be read now: the next attempt is after its next change.</summary>
-    private async Task<IReadOnlyList<SqlValue[]>> ReadAsync(string database, Statement query) =>
-        await reads.QueryAsync(
-            database,
-            query,
-            new(IsStrong: false, LogIndex.Zero),
-            new(requestTimeout) { RowsMax = long.MaxValue },
-            CancellationToken.None
-        )
-            is QueryResult.Done { Rows.Rows: var rows }
-            ? rows
-            : [];
-
-    private static Statement Sql(string text) => new(text, StatementParameters.None);
-
-    [LoggerMessage(
-        EventId = 480,
-        Level = LogLevel.Information,
-        Message = "Updated the statistics of the table \"{Table}\" in \"{Database}\" for better query plans (ANALYZE)."
-    )]
-    private partial void LogAnalyzed(string table, string database);
+    [LoggerMessage(EventId = 480, Level = LogLevel.Information, Message = "Updated statistics in \"{Database}\" for better query plans.")]
+    private partial void LogAnalyzed(string database);
 
     [LoggerMessage(
         EventId = 481,
         Level = LogLevel.Information,
-        Message = "The statistics of the table \"{Table}\" in \"{Database}\" were not updated, and will be later: {Reason}"
+        Message = "The statistics in \"{Database}\" were not updated, and will be later: {Reason}"
     )]
-    private partial void LogFailed(string table, string database, string reason);
+    private partial void LogFailed(string database, string reason);
 }

@@ -38,6 +38,7 @@ internal sealed partial class FormationWatch(
 
         if (transport.HasMetCluster)
         {
+            own.Sweep();
             if (!own.IsMember && !_hasLoggedCluster)
             {
                 _hasLoggedCluster = true;

@@ -33,6 +33,12 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
     /// <summary>All other members.</summary>
     public IReadOnlyList<NodeId> Peers => _peers;
 
+    /// <summary>The nodes that <c>n</c> includes, but that have never been members, because the cluster was formed with fewer.</summary>
+    public IReadOnlyList<NodeId> AwaitedNodes =>
+        _membership is { Members.Count: > 0 } members && members.Find(self) is not null
+            ? [.. settings.Nodes.Where(node => members.Find(node) is null && !members.Removed.ContainsKey(node))]
+            : [];
+
     /// <summary>A member's base URL for clients, without a trailing slash; empty if it is unknown.</summary>
     public string AddressOf(NodeId node) =>
         node != self && _membership.Find(node) is { Address: { Length: > 0 } recorded } ? recorded : settings.AddressOf(node);

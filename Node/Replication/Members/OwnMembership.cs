@@ -14,6 +14,9 @@ internal sealed class OwnMembership(
     RaftLoop raft
 )
 {
+    // Stays set, because a new member first receives the old entries of the log, whose configurations do not contain it.
+    private volatile bool _isNewcomer;
+
     /// <summary>This node.</summary>
     public NodeId Self => directory.Self;
 
@@ -30,7 +33,22 @@ internal sealed class OwnMembership(
     public bool AwaitsVote => !cluster.IsReadReplica && !directory.Membership.IsVoter(Self);
 
     /// <summary>Whether this node asks an existing cluster to add it.</summary>
-    public bool IsJoining => !IsMember && (cluster.IsJoining || (cluster.HasSeeds && storage.IsVotingSuspended && transport.HasMetCluster));
+    public bool IsJoining => !IsMember && (cluster.IsJoining || (storage.IsVotingSuspended && HasFoundCluster));
+
+    /// <summary>The ids of the members.</summary>
+    public IReadOnlyList<int> MemberIds => [.. directory.Membership.Members.Select(member => member.Id.Value)];
+
+    /// <summary>
+    /// Whether this node was started with a new log next to an existing cluster, and should join it: it has discovered the cluster, or
+    /// the cluster was formed with a smaller <c>n</c>. A member that has lost its log is not meant, because the leader renews that one.
+    /// </summary>
+    private bool HasFoundCluster => (cluster.HasSeeds && transport.HasMetCluster) || _isNewcomer;
+
+    /// <summary>Looks whether one of the initial nodes belongs to a cluster that does not have this node.</summary>
+    public void Sweep() =>
+        _isNewcomer |= cluster.Nodes.Any(node =>
+            node != Self && transport.IdentityOf(node) is { HasHistory: true, IsJoining: false } peer && !peer.Members.Contains(Self.Value)
+        );
 
     /// <summary>The other of two voters, if an operator has started it with a new log to replace it; otherwise null.</summary>
     public Member? ReplacedPartner =>

@@ -46,6 +46,9 @@ internal sealed class PeerReports(IPeerTransport transport, TimeProvider time)
             ? _reports[peer].Disk
             : null;
 
+    /// <summary>Whether a peer has a backlog of committed entries, or has not reported recently.</summary>
+    public bool IsBehind(NodeId peer) => DiskOf(peer) is null || _reports[peer].IsBehind;
+
     /// <summary>The marks that a peer has reported recently.</summary>
     public IReadOnlyList<MarkReport> MarksOf(NodeId peer) => DiskOf(peer) is null ? [] : _reports[peer].Marks;
 

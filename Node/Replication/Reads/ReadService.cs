@@ -1,6 +1,8 @@
 using System.Diagnostics;
+using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Database.Reads;
+using DistDb.Node.Database.Statements;
 using DistDb.Node.Replication.Monitoring;
 using DistDb.Node.Replication.Offline;
 using DistDb.Node.Replication.Writes;
@@ -9,6 +11,7 @@ using DistDb.Node.Telemetry;
 namespace DistDb.Node.Replication.Reads;
 
 /// <summary>Executes reads on this node's databases, at the consistency level that the client has chosen. Thread safe.</summary>
+/// <param name="optimize">Does what <c>PRAGMA optimize</c> asks for in a database.</param>
 internal sealed class ReadService(
     ReadBarrier barrier,
     ReplicaPosition position,
@@ -17,7 +20,8 @@ internal sealed class ReadService(
     TimeProvider time,
     RequestMeter meter,
     RunningReads running,
-    Authority authority
+    Authority authority,
+    Func<string, CancellationToken, Task> optimize
 )
 {
     /// <summary>Queries one of this node's databases.</summary>
@@ -81,6 +85,13 @@ internal sealed class ReadService(
         if ((behind ?? authority.Check(limits.Caller, database, limits.AsOf)) is { } failure)
         {
             return new QueryResult.NotDone(failure);
+        }
+
+        if (limits.Caller.Role >= TokenRole.Write && PragmaRules.Optimizes(Pragma.Parse(statement.Sql)))
+        {
+            read?.WaitsFor = "the leader to update the statistics";
+            await optimize(database, cancellationToken);
+            deadline = time.DeadlineAfter(limits.Time);
         }
 
         // Only now, because the client may wait for a database that this node did not have yet.

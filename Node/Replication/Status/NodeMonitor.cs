@@ -28,6 +28,7 @@ internal sealed class NodeMonitor(
             SnapshotProgress = replica.Receiver.Progress is { } snapshot ? (snapshot.Arrived, snapshot.Total) : null,
             IsMember = replica.Availability.IsMember,
             IsReady = readiness.IsReady,
+            AwaitsRestore = readiness.AwaitsRestore,
             Verification = replica.Verifier.Last,
             VerificationProgress = replica.Verifier.Progress,
             Repair = replica.RepairReporter.View,
@@ -65,6 +66,7 @@ internal sealed class NodeMonitor(
             Suspects = [.. replica.Health.Files.Where(file => !file.Value.IsSound).Select(file => file.Key).Take(NodeReport.SuspectsMax)],
             Marks = replica.Verdicts.OwnMarks,
             Holdings = replica.Holdings.Own,
+            IsBehind = replica.Preference.IsBehind,
             IsCopying = replica.Receiver.Progress is not null,
         };
 

@@ -16,6 +16,9 @@ internal sealed record NodeView
     /// <summary>The node's role in Raft.</summary>
     public required Role Role { get; init; }
 
+    /// <inheritdoc cref="NodeReadiness.AwaitsRestore"/>
+    public bool AwaitsRestore { get; init; }
+
     /// <summary>The current term.</summary>
     public required Term Term { get; init; }
 

@@ -383,6 +383,8 @@ internal sealed class BatchExecutor(
         NodeTracing.Ended("execute", write.Trace, _time.GetElapsedTime(started));
         if (outcome is WriteOutcome.Succeeded succeeded)
         {
+            write = succeeded.Logged is { } logged ? write with { Command = write.Command with { Statements = logged } } : write;
+
             // Other nodes get the results for their clients when they execute the entry.
             batch.Succeeded.Add((write, write.Command.Id.Node == directory.Self.Value ? succeeded : succeeded with { Results = [] }));
         }

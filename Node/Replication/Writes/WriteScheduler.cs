@@ -306,12 +306,14 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>Has databases release their unused space soon, even if they were not changed.</summary>
-    public void Compact(IEnumerable<string> databases)
+    /// <param name="isUrgent">Whether a client waits for it, so that it does not wait for the delay after a change.</param>
+    public void Compact(IEnumerable<string> databases, bool isUrgent = false)
     {
         using var held = Enter();
         foreach (var name in databases)
         {
-            _lanes[name].CompactAt ??= _time.DeadlineAfter(TimeSpan.Zero);
+            var lane = _lanes[name];
+            lane.CompactAt = (isUrgent ? null : lane.CompactAt) ?? _time.DeadlineAfter(TimeSpan.Zero);
         }
     }
 
@@ -322,6 +324,25 @@ internal sealed class WriteScheduler
         _isStopping = true;
         Interrupt(_ => true);
         _workers.WakeAll();
+    }
+
+    /// <summary>
+    /// If only databases with slow writes have not reached an entry, makes their reads wait for it, and returns true. The node can then
+    /// serve the other databases.
+    /// </summary>
+    public bool TryLeaveSlowLanes(LogIndex index)
+    {
+        lock (_lock)
+        {
+            var behind = _lanes.All.Where(lane => lane.Backlog.TryPeek(out var first) && first.Index <= index && !IsStopped(lane));
+            var mayLeave = _hasContent && _lanes.Dispatched >= index && behind.All(lane => lane != _lanes.Cluster && IsSlow(lane));
+            if (mayLeave)
+            {
+                _position.Acknowledge(lane: null, index);
+            }
+
+            return mayLeave;
+        }
     }
 
     /// <summary>Notes a read, and returns what it must wait for in order to see what it would without a <see cref="Deferral"/>.</summary>

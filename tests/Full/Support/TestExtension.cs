@@ -3,7 +3,8 @@ namespace DistDb.Tests.Support;
 /// <summary>
 /// A SQLite extension, compiled by the test. It has two functions that return 42: <c>steady()</c>, which is declared as deterministic, and
 /// <c>moody()</c>, which is not. On a node with the variable <see cref="OtherMachine"/>, they add its number. <c>refusals(n)</c> allocates
-/// n bytes in four ways, and returns how many of its allocations have ever failed.
+/// n bytes in four ways, and returns how many of its allocations have ever failed. <c>nap(ms)</c> sleeps for that long, times the number
+/// in <see cref="OtherMachine"/>.
 /// </summary>
 internal static class TestExtension
 {
@@ -13,12 +14,18 @@ internal static class TestExtension
     private const string Source = $$"""
         char *getenv(const char *);
         int atoi(const char *);
+        int poll(void *, unsigned long, int);
         static void **sqlite;
 
         static void answer(void *context, int count, void **values) {
           void (*result_int)(void *, int) = sqlite[82];
           const char *other = getenv("{{OtherMachine}}");
           result_int(context, 42 + (other ? atoi(other) : 0));
+        }
+
+        static void nap(void *context, int count, void **values) {
+          const char *other = getenv("{{OtherMachine}}");
+          for (int ms = other ? atoi(other) * ((int (*)(void *))sqlite[106])(values[0]) : 0; ms > 0; ms -= 10) poll(0, 0, 10);
         }
 
         static void refusals(void *context, int count, void **values) {
@@ -36,6 +43,7 @@ internal static class TestExtension
           sqlite = functions;
           const int utf8 = 1, deterministic = 0x800, innocuous = 0x200000;
           return create_function(database, "steady", -1, utf8 | deterministic | innocuous, 0, answer, 0, 0)
+            || create_function(database, "nap", 1, utf8 | deterministic | innocuous, 0, nap, 0, 0)
             || create_function(database, "refusals", 1, utf8, 0, refusals, 0, 0)
             || create_function(database, "moody", 0, utf8 | innocuous, 0, answer, 0, 0);
         }

@@ -16,7 +16,7 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
             RepeatAsync(LookAsync, 0.5, stop),
             RepeatAsync(BackUpAsync, 4, stop),
             RepeatAsync(
-                () => Random.Pick(VerifyAsync, PromoteAsync, MigrateAsync, MigrateAsync, SaveQueryAsync, ResetTimeAsync)(),
+                () => Random.Pick(VerifyAsync, PromoteAsync, MigrateAsync, MigrateAsync, SaveQueryAsync, OptimizeAsync, ResetTimeAsync)(),
                 3,
                 stop
             ),
@@ -85,6 +85,8 @@ internal sealed class OperatorWorkload(RandomCluster cluster) : Workload(cluster
             FailureCode.Conflict,
             FailureCode.NoSuchNode
         );
+
+    private async Task OptimizeAsync() => await SendAsync(StatisticsUpdate.Request(Random.Pick(RandomCluster.Databases), rowsMin: 0));
 
     private async Task ResetTimeAsync() => await SendAsync(RandomCluster.Write(new ResetTimeOperation()), FailureCode.Conflict);
 

@@ -238,6 +238,8 @@ public sealed class ClusterDiagnosisTests
         {
             ProblemKind.NodeUnavailable => With(node with { Ready = false }),
             ProblemKind.NodeRepairing or ProblemKind.ReplicasDiffer => With(node with { Repair = RepairOf("shop") }),
+            ProblemKind.NodesNotJoined => With(node with { AwaitedNodes = [7] }),
+            ProblemKind.RestoreUnfinished => With(node with { Ready = false, AwaitsRestore = true }),
             ProblemKind.NoMajority or ProblemKind.MasterDown => ClusterOf("down down up"),
             ProblemKind.WritesBlocked => With(node with { BlockedWrites = [new("shop", 1, 9, null)] }),
             ProblemKind.MoveUnfinished => Cluster(node with { Moves = [new("shop", "leaving", "http://b")] }),

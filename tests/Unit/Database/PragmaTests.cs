@@ -118,10 +118,18 @@ public sealed class PragmaTests : IDisposable
     [InlineData("PRAGMA optimize = 0x10002;")]
     [InlineData("PRAGMA incremental_vacuum(10)")]
     [InlineData("PRAGMA shrink_memory")]
-    public void Maintenance_pragmas_succeed_without_effect(string sql, params string[] expected)
+    public void Maintenance_pragmas_return_what_SQLite_returns_without_work(string sql, params string[] expected)
     {
         _db.Rows(sql).Rows.SelectMany(row => row).Select(value => value.ToString()).Should().Equal(expected);
     }
+
+    [Theory]
+    [InlineData("SELECT * FROM school.students", "no such table: school.students. A statement uses one database*")]
+    [InlineData("use school", "*SQLite has no USE. Choose the database with*")]
+    [InlineData("SHOW TABLES", "*SQLite has no SHOW. List the tables with*")]
+    [InlineData("SELECT * FROM main.students", "no such table: main.students")]
+    public void Habits_from_other_databases_get_a_hint(string sql, string expected) =>
+        _db.Query(sql).Should().BeOfType<Node.Database.Reads.ReadOutcome.Failed>().Which.Failure.Detail.Should().Match(expected);
 
     [Fact]
     public void Database_list_hides_the_file_path_and_the_temporary_schema_is_empty()

@@ -288,6 +288,7 @@ public sealed class PeerMessageCodecTests
                 Holdings = new(Index(), Index(), random.Next(1000)),
                 Marks = [new(random.Text(), Index(), Index(), Bool(), random.Text())],
                 IsCopying = Bool(),
+                IsBehind = Bool(),
             },
         };
 

@@ -176,6 +176,47 @@ public sealed class BackupHazardTests
     }
 
     [Fact]
+    public async Task Archive_on_the_disk_of_the_backups_leaves_room_for_one_also_after_a_restart()
+    {
+        await using var place = new BackupPlace();
+        await using var cluster = ProcessCluster.Create(0, _ => []);
+        using var disk = SmallDisk.Mount(place.Backups, 48 << 10);
+        var archive = Path.Combine(place.Backups, "log");
+        string[] options =
+        [
+            "--backup-to",
+            place.Backups,
+            "--archive",
+            archive,
+            "--archive-every",
+            "1s",
+            "--archive-prune",
+            "--backup-keep",
+            "1",
+        ];
+        cluster.Master.Start([.. options, "--backup-every", "1h"]);
+        await cluster.WaitUntilReadyAsync();
+        await WaitForBackupsAsync(cluster, place, count: 1);
+        (await cluster.Master.ExecAsync("CREATE TABLE t AS SELECT 1 AS v")).IsOk.Should().BeTrue();
+        await cluster.WaitUntilAsync("the archive stops", async () =>
+        {
+            var value = Convert.ToBase64String(RandomNumberGenerator.GetBytes(750_000));
+            (await cluster.Master.ExecAsync("UPDATE t SET v = length(?)", value)).IsOk.Should().BeTrue();
+            return cluster.Master.Log.Contains("That room is for the next backup", StringComparison.Ordinal);
+        });
+        for (var i = 0; i < 2; i++)
+        {
+            (await cluster.Master.StopAsync()).Should().Be(0);
+            cluster.Master.Start([.. options, "--backup-every", i == 0 ? "1h" : "1s"]);
+            await cluster.WaitUntilReadyAsync();
+        }
+
+        // The log's backlog fits only after a backup has pruned the archive.
+        await cluster.WaitUntilArchivedAsync((await cluster.Master.StatusAsync())!.Value.GetProperty("commit_index").GetInt64());
+        cluster.Master.Current().Should().Contain("Backed up 1 databases").And.NotContain("was not backed up");
+    }
+
+    [Fact]
     public async Task Replay_says_when_it_needs_the_extensions()
     {
         await using var place = new BackupPlace { Interval = "1h" };

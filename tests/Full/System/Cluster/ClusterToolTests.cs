@@ -118,6 +118,43 @@ public sealed class ClusterToolTests : IDisposable
     }
 
     [Fact]
+    public async Task A_larger_n_grows_the_cluster_and_a_smaller_one_is_explained()
+    {
+        var distdb = DistDbProcess.Executable;
+        await ShouldExitAsync(Start("0", "--", distdb, "shell", "-c", "CREATE TABLE t AS SELECT 'kept' AS a"), 0);
+
+        var grown = Start("2", "--", distdb, "shell", "--url", UrlOf(2), "-c", "SELECT a FROM t");
+        await ShouldExitAsync(grown, 0);
+        grown.Output.Should().Contain("kept");
+
+        var smaller = Start("1");
+        await ShouldExitAsync(smaller, 1);
+        smaller.Errors.Should().Contain("has the members 0, 1, 2").And.Contain("distdb members remove 2").And.Contain("--fresh");
+        await ShouldExitAsync(Start("2", "--", distdb, "members", "remove", "2"), 0);
+        await ShouldExitAsync(Start("1", "--", distdb, "doctor"), 0);
+
+        var again = Start("2");
+        await ShouldExitAsync(again, 1);
+        again.Errors.Should().Contain("node-2 belongs to a node that was removed");
+        Directory.Delete(Path.Combine(Data, "node-2"), recursive: true);
+        await ShouldExitAsync(Start("2", "--", distdb, "shell", "--url", UrlOf(2), "-c", "SELECT a FROM t"), 0);
+    }
+
+    [Fact]
+    public async Task Master_with_a_larger_n_says_that_the_other_nodes_are_no_members_yet()
+    {
+        await ShouldExitAsync(Start("0", "--", "true"), 0);
+
+        var master = StartProgram(DistDbProcess.Executable, ["master", "2", .. Arguments("--data", Data)]);
+
+        await WaitForOutputAsync(master, "not members 1, 2");
+        master.Output.Should().Contain("node 0 of 1");
+        var doctor = await FakeCluster.RunToolAsync("doctor", "--url", UrlOf(0));
+        doctor.ExitCode.Should().Be(1);
+        doctor.Output.Should().Contain("these nodes have not joined: 1, 2");
+    }
+
+    [Fact]
     public async Task Nodes_stop_in_order_if_the_launcher_is_killed()
     {
         var launcher = await StartReadyAsync("1");

@@ -160,13 +160,32 @@ public sealed class MigrationRuleTests(SharedNode shared) : IClassFixture<Shared
     }
 
     [Fact]
-    public async Task The_advice_for_a_foreign_key_without_a_unique_parent_lets_the_file_be_checked()
+    public async Task An_old_foreign_key_without_a_unique_parent_blocks_no_file_and_hides_no_orphan()
     {
-        await CreateAsync("CREATE TABLE p(a); CREATE TABLE c(a REFERENCES p(a)); CREATE TABLE t(x)");
-        _shops.Write("1.sql", "-- migrate:up\nDELETE FROM t");
+        await CreateAsync(
+            "CREATE TABLE t(id INTEGER PRIMARY KEY); CREATE TABLE c(a, t REFERENCES t); CREATE TABLE p(a); INSERT INTO t VALUES (1); "
+                + "INSERT INTO c VALUES (NULL, '1'); ALTER TABLE c ADD b REFERENCES p(a)"
+        );
+        static string Rebuild(string kept) =>
+            "PRAGMA foreign_keys = OFF; CREATE TABLE n(id INTEGER PRIMARY KEY, added); "
+            + $"INSERT INTO n(id) SELECT id FROM t WHERE {kept}; DROP TABLE t; ALTER TABLE n RENAME TO t";
+
+        _shops.Write("1.sql", Rebuild(kept: "false"));
+        (await _shops.MigrateAsync(Failure)).Should().Contain("a row of \"c\" refers to a missing row of \"t\"");
+
+        _shops.Write("1.sql", Rebuild(kept: "true"));
+        await _shops.MigrateAsync(Success);
+    }
+
+    [Fact]
+    public async Task The_advice_for_a_new_foreign_key_without_a_unique_parent_lets_the_file_be_checked()
+    {
+        await CreateAsync("CREATE TABLE p(a); CREATE TABLE t(x)");
+        const string Start = "-- migrate:up\nCREATE TABLE c(a REFERENCES p(a));";
+        _shops.Write("1.sql", $"{Start} DELETE FROM t");
         (await _shops.MigrateAsync(Failure)).Should().Match("*foreign key mismatch*unique index*");
 
-        _shops.Write("1.sql", "-- migrate:up\nCREATE UNIQUE INDEX i ON p(a); DELETE FROM t");
+        _shops.Write("1.sql", $"{Start} CREATE UNIQUE INDEX i ON p(a); DELETE FROM t");
 
         await _shops.MigrateAsync(Success);
     }
