@@ -20,9 +20,10 @@ internal static partial class StartupBanner
     public static void Show(NodeSettings settings, ClusterNode node, AccessMode mode, ILogger logger)
     {
         var location = settings.Location;
+        var memberCount = node.Topology.Membership.Members.Count is > 0 and var count ? count : location.Nodes.Count;
         string[] banner =
         [
-            $"DistDb {BuildVersion.Current}, node {location.Id} of {CountMembers(location, node.Topology)}; SQLite {node.Databases.SqliteVersion}",
+            $"DistDb {BuildVersion.Current}, node {location.Id} of {memberCount}; SQLite {node.Databases.SqliteVersion}",
             .. DescribeLocation(settings, node.Topology),
             .. DescribeSecurity(settings, node.Tokens.Current, mode),
             .. DescribeBackups(settings),
@@ -156,9 +157,6 @@ internal static partial class StartupBanner
         yield return $"data        {Path.GetFullPath(location.DataFolder)}";
     }
 
-    private static int CountMembers(NodeLocation location, ClusterTopology topology) =>
-        topology.Membership.Members.Count is > 0 and var count ? count : location.Nodes.Count;
-
     /// <summary>The members in the log, which count instead of <c>n</c> once the cluster exists, and how the two differ.</summary>
     private static IEnumerable<string> DescribeMembers(NodeLocation location, ClusterTopology topology)
     {
@@ -182,7 +180,8 @@ internal static partial class StartupBanner
 
         if (location.Seeds.Count == 0 && members.Except(location.Nodes).ToList() is [_, ..] others)
         {
-            yield return $"beyond <n>  {string.Join(", ", others)} remain members; to shrink the cluster, run distdb members remove {others[^1]}";
+            yield return $"beyond <n>  {string.Join(", ", others)} remain members; to shrink the cluster, run "
+                + $"distdb members remove {others[^1]}";
         }
     }
 

@@ -12,7 +12,7 @@ internal sealed class MaintenanceRequests
     private readonly ConcurrentDictionary<string, long> _analyses = [];
 
     /// <summary>The databases that should return their free pages.</summary>
-    public IEnumerable<string> Vacuums => _vacuums.Select(request => request.Key);
+    public IEnumerable<string> Vacuums => Sort(_vacuums);
 
     /// <summary>Asks a database to return its free pages.</summary>
     public void Vacuum(string path) => _vacuums[path] = true;
@@ -30,7 +30,7 @@ internal sealed class MaintenanceRequests
     /// <summary>Ends the requests of <see cref="Analyze"/>, and returns them.</summary>
     public IEnumerable<(string Path, long RowsMin)> TakeAnalyses()
     {
-        foreach (var (path, _) in _analyses)
+        foreach (var path in Sort(_analyses))
         {
             if (_analyses.TryRemove(path, out var rowsMin))
             {
@@ -38,4 +38,8 @@ internal sealed class MaintenanceRequests
             }
         }
     }
+
+    /// <summary>The order of a dictionary differs between processes, and the simulator must be able to repeat a run.</summary>
+    private static IEnumerable<string> Sort<T>(ConcurrentDictionary<string, T> requests) =>
+        requests.IsEmpty ? [] : requests.Keys.Order(StringComparer.Ordinal);
 }

@@ -122,7 +122,8 @@ internal sealed partial class ReplicaLoops(
         await otherLoops;
         if (replica.Archiver is { } archiver)
         {
-            await workers.WaitAsync(_workersStopMax, runtime.Time).SuppressThrowing();
+            using var timeout = runtime.Time.DeadlineAfter(_workersStopMax).CancelAfter(CancellationToken.None);
+            await workers.WaitAsync(timeout.Token).SuppressThrowing();
             await (workers.IsFaulted ? Task.CompletedTask : archiver.FinishAsync());
         }
     }

@@ -1,6 +1,5 @@
 using DistDb.Node;
 using DistDb.Node.Platform;
-using DistDb.Node.Raft;
 using DistDb.Node.Storage;
 
 namespace DistDb.Tools.Launcher;
@@ -52,29 +51,13 @@ internal sealed class ClusterFolder(string path)
         }
     }
 
-    /// <summary>
-    /// The members according to the first node's log; null if there is none, or if that node has to report a problem itself.
-    /// </summary>
-    public Membership? ReadMembers()
-    {
-        var first = Enumerable.Range(0, NodeLocation.NodeCountMax + 1).Select(id => new NodeId(id)).Cast<NodeId?>();
-        if (first.FirstOrDefault(id => NodeFolder.HasLog(Root, id!.Value)) is not { } node)
-        {
-            return null;
-        }
-
-        try
-        {
-            using var locked = NodeLock.Acquire(NodeFolder.PathOf(Root, node));
-            using var log = RaftStorage.Open(new NodeFolder(Root, node).RaftLogPath, node, new());
-            return log.Membership;
-        }
-        catch (Exception e) when (e is NodeLockedException or RaftStorageException or IOException)
-        {
-            // The node's start fails for the same reason, and its log explains it.
-            return null;
-        }
-    }
+    /// <summary>The members according to the first node that has a log; null if they are unknown.</summary>
+    public StoredMembers? ReadMembers() =>
+        Enumerable
+            .Range(0, NodeLocation.NodeCountMax + 1)
+            .Where(id => NodeFolder.HasLog(Root, new(id)))
+            .Select(id => StoredMembers.Read(Root, id))
+            .FirstOrDefault();
 
     /// <summary>Creates the folder, and an empty log for each node. Only this user can read logs.</summary>
     public void CreateLogs(IEnumerable<int> ids)

@@ -135,7 +135,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             return;
         }
 
-        var (root, ids) = (plan.Folder.Root, stored.Members.Select(member => member.Id.Value).ToList());
+        var (root, ids) = (plan.Folder.Root, stored.Present.ToList());
         var cluster = $"The cluster in {root} has the members {string.Join(", ", ids)}";
         const string Fresh = "To delete its data and start a new cluster, add --fresh.";
         if (ids.FindAll(id => id > plan.NodeCount && NodeFolder.HasLog(root, new(id))) is [.., var last])
@@ -147,7 +147,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             );
         }
 
-        var removed = plan.Ids.Where(id => !ids.Contains(id) && stored.Removed.ContainsKey(new(id)) && NodeFolder.HasLog(root, new(id)));
+        var removed = plan.Ids.Where(id => !ids.Contains(id) && stored.Removed.Contains(id) && NodeFolder.HasLog(root, new(id)));
         if (removed.Select(id => NodeFolder.PathOf(root, new(id))).FirstOrDefault() is { } old)
         {
             throw new ToolException(

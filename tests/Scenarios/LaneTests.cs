@@ -81,7 +81,7 @@ public sealed class LaneTests
 
     [Scenario]
     [Trait("Suite", "extended")]
-    public async Task A_follower_that_replays_a_long_write_becomes_the_leader_of_the_other_databases()
+    public async Task A_follower_that_replays_a_long_write_leads_the_other_databases_until_it_hands_over()
     {
         await using var cluster = await StartAsync();
         var (write, hold) = await HoldAsync(cluster, 1);
@@ -92,14 +92,10 @@ public sealed class LaneTests
             await cluster.ElectAsync(1);
 
             await DoAsync(cluster[2], new() { Database = Other, Statements = [Sql("INSERT INTO t VALUES (1)")] });
-            var waiting = await cluster[2]
-                .Writes.WriteAsync(new() { Statements = [Sql("DELETE FROM w")] }, TimeSpan.FromSeconds(2), null, default);
+            cluster[1].Topology.Leader.Should().Be(cluster[1].Id);
 
-            waiting
-                .Should()
-                .BeOfType<WriteResult.NotDone>()
-                .Which.Failure.Detail.Should()
-                .Contain("a write to this database that has run for");
+            await DoAsync(cluster[2], new() { Statements = [Sql("DELETE FROM w WHERE 0")] });
+            cluster[2].Topology.Leader.Should().Be(cluster[2].Id);
         }
 
         await cluster.StartAsync(0);

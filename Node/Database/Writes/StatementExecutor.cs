@@ -466,7 +466,11 @@ internal sealed class StatementExecutor(
             }
 
             change.AddTo(changes);
-            if (Scope.Mode == ExecutionMode.Proposal && run.Prepared!.Summary.Operation == "CREATE INDEX")
+            if (
+                Scope.Mode == ExecutionMode.Proposal
+                && run.Prepared!.Summary.Operation == "CREATE INDEX"
+                && StatisticsTable.Exists(connection)
+            )
             {
                 // An index without statistics can displace a better one that has them.
                 connection.Requests.Analyze(connection.Path, rowsMin: long.MaxValue);

@@ -14,6 +14,10 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
 
     private const string ListedPrefix = "ANALYZE \"main\".";
 
+    /// <summary>Whether a database was ever analyzed.</summary>
+    public static bool Exists(Connection connection) =>
+        connection.ReadTexts("SELECT name FROM main.sqlite_schema WHERE name = 'sqlite_stat1'").Count > 0;
+
     /// <summary>
     /// Asks SQLite which tables it would analyze: those that lack statistics for an index, or have grown or shrunk tenfold. That needs the
     /// writer, although it changes nothing (findings/sqlite-optimize-debug-needs-writer.sh).
@@ -33,8 +37,7 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
         List<string> tables = [.. listed.Where(table => !table.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))];
         if (rowsMin > 0 && tables.Count > 0)
         {
-            var hasAny = connection.ReadTexts("SELECT name FROM main.sqlite_schema WHERE name = 'sqlite_stat1'").Count > 0;
-            var known = (hasAny ? connection.ReadTexts("SELECT tbl FROM main.sqlite_stat1") : []).ToHashSet(
+            var known = (Exists(connection) ? connection.ReadTexts("SELECT tbl FROM main.sqlite_stat1") : []).ToHashSet(
                 StringComparer.OrdinalIgnoreCase
             );
             tables.RemoveAll(table => !known.Contains(table) && !HasRows(table, rowsMin));
