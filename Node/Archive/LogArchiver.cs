@@ -163,6 +163,9 @@ internal sealed class LogArchiver(
     {
         // Leave later entries for the next call. Otherwise, on a busy node, this loop might never end and the segment would not be closed.
         var last = applied();
+
+        // The newest segment is never pruned, so a small disk must have room for several.
+        var bytesMax = DiskAccount.Of(Folder).Scale(options.PieceBytesMax);
         while (_next <= last)
         {
             if (log.BaseIndex >= _next)
@@ -199,7 +202,7 @@ internal sealed class LogArchiver(
 
                 _piece.Add(new(entry, sqlite));
                 (_next, _lastWrite) = (entry.Index.Next, LastWrite.Of(entry) ?? _lastWrite);
-                if (_piece.Bytes >= options.PieceBytesMax)
+                if (_piece.Bytes >= bytesMax)
                 {
                     Close();
                 }

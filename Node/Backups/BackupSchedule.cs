@@ -399,11 +399,6 @@ internal sealed partial class BackupSchedule(
                 return true;
             }
 
-            if (timelines.Current is { } current && _list.Content is { } last && await HasSurplusAsync(current, cancellationToken))
-            {
-                await DeleteOldAsync(current, last, cancellationToken);
-            }
-
             // Before the snapshot, which keeps write-ahead logs growing while it is open.
             var (suspects, checkedAt) = (_suspects.Keys, time.GetUtcNow());
             var damaged = _list is ({ } listName, { } previous)
@@ -457,6 +452,12 @@ internal sealed partial class BackupSchedule(
         catch (Exception e) when (!IsStop(e, cancellationToken))
         {
             ReportFailure(e.Message);
+            if (DiskFullException.Find(e) is not null && timelines.Current is { } timeline && _list.Content is { } last)
+            {
+                // If the operator has lowered the limit to make room, no successful backup would ever delete the surplus.
+                await DeleteOldAsync(timeline, last, cancellationToken);
+            }
+
             return false;
         }
         finally
@@ -498,14 +499,7 @@ internal sealed partial class BackupSchedule(
         }
     }
 
-    /// <summary>
-    /// Whether there are more backups than the limit. They are deleted before the next one, because the operator may have lowered the
-    /// limit to make room for that.
-    /// </summary>
-    private async Task<bool> HasSurplusAsync(Timeline timeline, CancellationToken cancellationToken) =>
-        _looked == (timeline.Id, true)
-        && (await ListAsync(cancellationToken)).Count(b => b.Timeline == timeline.ShortId) > options.KeptCount;
-
+    /// <summary>Deletes the backups that have expired, and the archive before the others.</summary>
     /// <param name="newest">The timeline's newest backup. The earlier ones that fill its gaps are kept.</param>
     private async Task DeleteOldAsync(Timeline timeline, BackupList newest, CancellationToken cancellationToken)
     {

@@ -226,6 +226,9 @@ internal sealed unsafe class Connection : IDisposable
     /// <summary>Receives the maintenance that its statements ask for.</summary>
     public MaintenanceRequests Requests { get; set; } = new();
 
+    /// <summary>Whether the current statement is executed for a client that may write, so that it may ask for maintenance.</summary>
+    public bool MayRequestMaintenance { get; set; }
+
     public nint Handle => _handle;
 
     /// <summary>How long a client's write waits for others; the result of <c>PRAGMA busy_timeout</c>.</summary>

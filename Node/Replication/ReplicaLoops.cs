@@ -21,21 +21,39 @@ internal sealed partial class ReplicaLoops(
     /// <summary>Workers stop at once, unless one is within a single slow call of a function, which SQLite cannot interrupt.</summary>
     private static readonly TimeSpan _workersStopMax = TimeSpan.FromSeconds(1);
 
+    private Task? _stuckWorkers;
+
     /// <summary>Runs until cancelled, until a loop fails, or until this node must leave the cluster. Does not throw.</summary>
     /// <param name="sweep">The periodic work, called every few dozen milliseconds.</param>
     public async Task RunAsync(Action sweep, CancellationToken stoppingToken)
     {
+        await ReportFailureAsync(RunUntilEndAsync(sweep, stoppingToken));
+
+        // The files are closed next. If a worker is stuck, the process ends at the time limit of its stop.
+        if (_stuckWorkers is not null)
+        {
+            await ReportFailureAsync(_stuckWorkers);
+        }
+    }
+
+    private async Task RunUntilEndAsync(Action sweep, CancellationToken stoppingToken)
+    {
         var removed = replica.Members.Removed;
+        await RunUntilAsync(sweep, removed, stoppingToken);
+        if (removed.IsCompleted)
+        {
+            replica.State.Fail();
+            var reason = await removed;
+            LogStopped(reason);
+            lifetime.StopApplication();
+        }
+    }
+
+    private async Task ReportFailureAsync(Task loops)
+    {
         try
         {
-            await RunUntilAsync(sweep, removed, stoppingToken);
-            if (removed.IsCompleted)
-            {
-                replica.State.Fail();
-                var reason = await removed;
-                LogStopped(reason);
-                lifetime.StopApplication();
-            }
+            await loops;
         }
         catch (Exception e)
         {
@@ -84,7 +102,10 @@ internal sealed partial class ReplicaLoops(
         }
     }
 
-    /// <summary>Ends only when all loops have ended, also after a failure, because the files are closed next.</summary>
+    /// <summary>
+    /// Ends when all loops have ended, also after a failure, and the archive has the last entries. Only workers that are stuck may still
+    /// run, because they must delay neither the archive nor the report of a failure.
+    /// </summary>
     private async Task RunUntilAsync(Action sweep, Task removed, CancellationToken stoppingToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken);
@@ -110,22 +131,15 @@ internal sealed partial class ReplicaLoops(
             replica.Workers.Stop();
             replica.Raft.Stop();
             replica.State.Stop();
-            await Task.WhenAll(workers, FinishArchiveAsync(Task.WhenAll(all), workers));
-        }
-    }
-
-    /// <summary>
-    /// Archives the last entries. It does not wait for a worker that is stuck, because the process may end before that one.
-    /// </summary>
-    private async Task FinishArchiveAsync(Task otherLoops, Task workers)
-    {
-        await otherLoops;
-        if (replica.Archiver is { } archiver)
-        {
+            var others = Task.WhenAll(all);
+            await others.SuppressThrowing();
             using var timeout = runtime.Time.DeadlineAfter(_workersStopMax).CancelAfter(CancellationToken.None);
             await workers.WaitAsync(timeout.Token).SuppressThrowing();
-            await (workers.IsFaulted ? Task.CompletedTask : archiver.FinishAsync());
+            _stuckWorkers = workers.IsCompleted ? null : workers;
+            await Task.WhenAll(_stuckWorkers is null ? workers : Task.CompletedTask, others);
         }
+
+        await (replica.Archiver?.FinishAsync() ?? Task.CompletedTask);
     }
 
     private async Task SweepAsync(Action sweep, CancellationToken cancellationToken)

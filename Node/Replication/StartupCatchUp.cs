@@ -44,7 +44,7 @@ internal sealed class StartupCatchUp(
             !_hasCaughtUp
             && _target is { Patience.HasPassed: true } target
             && directory.Peers.Count > 0
-            && scheduler.TryLeaveSlowLanes(target.Index)
+            && scheduler.TryRequire(target.Index)
         )
         {
             _hasCaughtUp = true;

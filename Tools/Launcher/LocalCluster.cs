@@ -25,6 +25,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
     private static readonly TimeSpan _probeInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly List<LaunchedNode> _nodes = [];
+    private StoredMembers? _stored;
     private Process? _command;
 
     /// <summary>Returns when all processes have exited.</summary>
@@ -40,7 +41,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             foreach (var id in plan.Ids)
             {
                 stop.ThrowIfCancellationRequested();
-                _nodes.Add(new(id, plan.CommandOf(id), plan.Folder.LogOf(id)));
+                _nodes.Add(new(id, [.. plan.CommandOf(id), .. JoinOptionsOf(id)], plan.Folder.LogOf(id)));
             }
 
             await WaitUntilReadyAsync(stop);
@@ -130,7 +131,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
     /// <summary>A larger <c>n</c> grows the cluster. A smaller one would leave members down, and could cost the majority.</summary>
     private void RequireFittingMembers()
     {
-        if (plan.Folder.ReadMembers() is not { } stored)
+        if ((_stored = plan.Folder.ReadMembers()) is not { } stored)
         {
             return;
         }
@@ -157,6 +158,12 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
             );
         }
     }
+
+    /// <summary>A majority of new nodes would otherwise form a cluster of their own if the members need some seconds to start.</summary>
+    private string[] JoinOptionsOf(int id) =>
+        _stored?.Present.Where(member => member <= plan.NodeCount).ToList() is [_, ..] members && !members.Contains(id)
+            ? ["--join", string.Join(',', members.Select(member => plan.UrlOf(member)))]
+            : [];
 
     private async Task WaitUntilReadyAsync(CancellationToken stop)
     {

@@ -40,7 +40,7 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
     // The rows without a parent that the migration has found. Only counts survive a rebuild, which may change rowids.
     private Dictionary<(string Table, string Parent), long> _orphanCounts = [];
 
-    // The tables that had a foreign key to a column which is not unique before the file. SQLite refuses to check them.
+    // The tables that had a foreign key to a column which is not unique before the file, and their parents. SQLite refuses to check them.
     private readonly HashSet<string> _mismatched = new(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Notes the rows that have no parent now. They are not the migration's fault.</summary>
@@ -174,9 +174,10 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
             {
                 orphans.AddRange((await connection.QueryAsync(OrphansSql, cancellation, table)).Rows);
             }
-            catch (DistDbException e) when (IsMismatch(e) && (acceptsMismatch || _mismatched.Contains(table)))
+            catch (DistDbException e)
+                when (IsMismatch(e) && (acceptsMismatch || _mismatched.Contains(table) || _mismatched.Contains(ParentIn(e))))
             {
-                _mismatched.Add(table);
+                _mismatched.UnionWith([table, ParentIn(e)]);
                 orphans.AddRange(await ListOrphansByJoinAsync(table, cancellation));
             }
             catch (DistDbException e) when (IsMismatch(e))
@@ -187,6 +188,9 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
         }
 
         return orphans;
+
+        // The end of the message, which stays the same if the file renames the table.
+        static string ParentIn(DistDbException e) => e.Message[e.Message.LastIndexOf(" referencing ", StringComparison.Ordinal)..];
 
         static bool IsMismatch(DistDbException e) => e.Message.StartsWith("foreign key mismatch", StringComparison.Ordinal);
     }

@@ -1,6 +1,7 @@
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 using DistDb.Node.Replication.Reads;
+using DistDb.Node.Replication.Transactions;
 using DistDb.Node.Replication.Writes;
 using DistDb.Tests.Support;
 using static DistDb.Tests.Scenarios.LeadershipWindowTests;
@@ -87,6 +88,49 @@ public sealed class TableStatisticsTests
         statistics.Should().HaveCount(2).And.ContainMatch("* a ak 50001 1").And.ContainMatch("* 50000 1");
         (await ReadAsync(cluster, 2, All)).Should().Equal(statistics);
         await cluster.CheckAsync();
+    }
+
+    [Scenario]
+    public async Task A_table_whose_size_SQLite_misjudges_is_analyzed_only_once()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
+        await RunAsync(cluster, "CREATE TABLE t(a UNIQUE, b)", Insert("t", 20, "-i, zeroblob(3900)"), Insert("t", 30_000, "i, 0"));
+        await ReadAsync(cluster, 0, "PRAGMA optimize");
+        await RunAsync(cluster, Insert("t", 1, "0, 0"));
+        var position = cluster[0].Replica.Databases.PositionOf("main");
+
+        await ReadAsync(cluster, 0, "PRAGMA optimize");
+
+        cluster[0].Replica.Databases.PositionOf("main").Should().Be(position);
+    }
+
+    [Scenario]
+    public async Task A_client_that_may_only_read_causes_no_analysis()
+    {
+        await using var cluster = await ScenarioCluster.StartAsync(size: 1);
+        await RunAsync(cluster, "CREATE TABLE t(a UNIQUE)", Insert("t", 10, "i"));
+        var (optimize, limit) = (ScenarioCluster.Sql("PRAGMA optimize"), TimeSpan.FromSeconds(10));
+        foreach (var role in new[] { TokenRole.Admin, TokenRole.Read })
+        {
+            var hash = Enumerable.Repeat((byte)role, CreateTokenOperation.HashBytes).ToArray();
+            await TenantCluster.ChangeAsync(cluster, new CreateTokenOperation($"of-{(int)role}", role, [], null, hash, MustBeFirst: false));
+        }
+
+        var reader = cluster[0].Tokens.Current!.All.Single(token => token.Role == TokenRole.Read);
+        var options = new TransactionOptions
+        {
+            Database = "main",
+            Mode = TransactionMode.Deferred,
+            Token = reader,
+        };
+
+        await cluster[0].Reads.QueryAsync("main", optimize, default, new(limit) { Caller = options.Caller }, default);
+        using var transaction = cluster[0].Transactions.Open(options, out _)!;
+        (await transaction.BeginAsync(limit, isStatementNext: true, default)).Should().BeNull();
+        (await transaction.RunAsync(optimize, limit, default)).Failure.Should().BeNull();
+
+        await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(1));
+        (await ReadAsync(cluster, 0, "SELECT name FROM sqlite_schema WHERE name = 'sqlite_stat1'")).Should().BeEmpty();
     }
 
     [Scenario]

@@ -56,6 +56,7 @@ internal sealed class DatabaseReader : IDisposable
     public ReadOutcome Begin(Statement statement, ReadLimits limits, TimeSpan left, CancellationToken cancellationToken)
     {
         SetLimit(left, cancellationToken);
+        _connection.MayRequestMaintenance = limits.Caller.Role >= TokenRole.Write;
         if (!TryCompile(statement.Sql, out var prepared, out var failure))
         {
             return new ReadOutcome.Failed(failure);
@@ -271,6 +272,7 @@ internal sealed class DatabaseReader : IDisposable
     private void EndSnapshot()
     {
         _pin.Reset();
+        _connection.MayRequestMaintenance = false;
         _connection.EndStatements();
     }
 

@@ -101,7 +101,11 @@ internal static class PragmaRules
                 sql = $"SELECT 0 AS {FreelistCount}";
                 return null;
             case PragmaUse.Maintain:
-                Request(pragma, connection);
+                if (connection.MayRequestMaintenance)
+                {
+                    Request(pragma, connection);
+                }
+
                 sql = $"SELECT NULL AS {pragma.Name} WHERE 0";
                 return null;
             case (PragmaUse.Read or PragmaUse.Tune or PragmaUse.Transaction) and var use when pragma.Argument is not null:
@@ -158,7 +162,7 @@ internal static class PragmaRules
         {
             connection.Requests.Vacuum(connection.Path);
         }
-        else if (Optimizes(pragma) && connection.InTransaction && !connection.Authorizer.IsReplaying)
+        else if (Optimizes(pragma) && connection.InTransaction)
         {
             connection.Requests.Analyze(connection.Path, rowsMin: 0);
         }

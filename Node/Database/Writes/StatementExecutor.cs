@@ -198,6 +198,8 @@ internal sealed class StatementExecutor(
         _runner.ResultMemory = scope?.Rights.ResultMemory;
         (connection.Authorizer.IsDescribing, connection.Authorizer.Bypass) = (false, true);
         connection.Authorizer.IsReplaying = scope?.Mode == ExecutionMode.Replay;
+        connection.MayRequestMaintenance =
+            scope is { Mode: not ExecutionMode.Replay, IsTransaction: true, Rights.Role: >= TokenRole.Write };
         (connection.Counters.Values, connection.WatchedRow) = (null, null);
         connection.Limit.Disarm();
         if (scope is null)

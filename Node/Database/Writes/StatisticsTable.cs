@@ -1,3 +1,4 @@
+using System.Globalization;
 using DistDb.Data.Core;
 using DistDb.Node.Commands;
 
@@ -11,6 +12,14 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
 {
     /// <summary>The rows of each index that are examined, as in <c>PRAGMA optimize</c>. The others are only counted.</summary>
     private const int AnalysisLimit = 2000;
+
+    /// <summary>Returns the number of rows that a table had when it was analyzed; nothing if it never was.</summary>
+    private const string ReadAnalyzed = "SELECT max(CAST(stat AS INTEGER)) FROM main.sqlite_stat1 WHERE tbl = ?1 GROUP BY tbl";
+
+    private const string FindNewIndex = """
+        SELECT name FROM main.sqlite_schema WHERE type = 'index' AND tbl_name = ?1 COLLATE NOCASE
+        EXCEPT SELECT idx FROM main.sqlite_stat1 WHERE tbl = ?1
+        """;
 
     private const string ListedPrefix = "ANALYZE \"main\".";
 
@@ -35,15 +44,12 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
             .ReadTexts("PRAGMA main.optimize(0x10003)")
             .Select(sql => new SqlTokens(sql[ListedPrefix.Length..]).Take().Text);
         List<string> tables = [.. listed.Where(table => !table.StartsWith(InternalSchema.Prefix, StringComparison.Ordinal))];
-        if (rowsMin > 0 && tables.Count > 0)
-        {
-            var known = (Exists(connection) ? connection.ReadTexts("SELECT tbl FROM main.sqlite_stat1") : []).ToHashSet(
-                StringComparer.OrdinalIgnoreCase
-            );
-            tables.RemoveAll(table => !known.Contains(table) && !HasRows(table, rowsMin));
-        }
-
-        return tables;
+        var hasAny = tables.Count > 0 && Exists(connection);
+        return tables.FindAll(table =>
+            hasAny && connection.ReadTexts(ReadAnalyzed, table) is [var rows]
+                ? IsOutdated(table, rows)
+                : rowsMin == 0 || HasRows(table, rowsMin)
+        );
     }
 
     /// <summary>Analyzes tables within a write. The results depend only on their rows, so they are the same on all replicas.</summary>
@@ -62,6 +68,22 @@ internal sealed class StatisticsTable(Connection connection, WriterSchema schema
         {
             connection.RunInternal("PRAGMA analysis_limit = 0");
         }
+    }
+
+    /// <summary>
+    /// Confirms SQLite's choice, which rests on an estimate. If the first rows of a table are much wider than the others, that estimate
+    /// never matches the statistics, and all nodes would analyze the table again and again.
+    /// </summary>
+    private bool IsOutdated(string table, string analyzedRows)
+    {
+        if (connection.ReadTexts(FindNewIndex, table).Count > 0)
+        {
+            return true;
+        }
+
+        var before = double.Parse(analyzedRows, CultureInfo.InvariantCulture);
+        var now = double.Parse(connection.ReadTexts($"SELECT count(*) FROM main.{SqlName.Quote(table)}")[0], CultureInfo.InvariantCulture);
+        return now > 2 * before || before > 2 * now;
     }
 
     private bool HasRows(string table, long count) =>

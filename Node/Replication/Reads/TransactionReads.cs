@@ -73,6 +73,7 @@ internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrie
         DatabaseLease lease,
         Statement statement,
         bool describes,
+        Caller caller,
         MemoryReservation memory,
         Deadline deadline,
         CancellationToken cancellationToken
@@ -101,7 +102,7 @@ internal sealed class TransactionReads(DatabaseSet databases, ReadBarrier barrie
                 () =>
                     describes
                         ? snapshot.Describe(statement.Sql)
-                        : snapshot.Query(statement, new(deadline.Remaining) { Memory = memory }, cancellationToken),
+                        : snapshot.Query(statement, new(deadline.Remaining) { Memory = memory, Caller = caller }, cancellationToken),
                 cancellationToken
             );
         }

@@ -848,7 +848,16 @@ internal sealed class Transaction(
         var started = owner.Time.GetTimestamp();
         try
         {
-            return await snapshots.ReadAsync(reading.Snapshot, reading.Lease, statement, describes, memory, deadline, cancellationToken);
+            return await snapshots.ReadAsync(
+                reading.Snapshot,
+                reading.Lease,
+                statement,
+                describes,
+                options.Caller,
+                memory,
+                deadline,
+                cancellationToken
+            );
         }
         finally
         {

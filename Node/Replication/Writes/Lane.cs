@@ -19,6 +19,9 @@ internal sealed class Lane(string name, TimeProvider time)
     /// <summary>More entries than these rarely fit into one commit.</summary>
     public const int SharedMax = 128;
 
+    /// <summary>An entry usually takes less than a hundredth of this.</summary>
+    private static readonly TimeSpan _costlyEntry = TimeSpan.FromMilliseconds(10);
+
     public string Name { get; } = name;
 
     /// <summary>The scope of its own entries.</summary>
@@ -85,6 +88,18 @@ internal sealed class Lane(string name, TimeProvider time)
 
     /// <summary>Whether it would be the same if it were created again, apart from its pacer.</summary>
     public bool IsIdle => IsDrained && CandidateNode is null && CompactAt is null && !OwesTerm;
+
+    /// <summary>Whether its last entries were so slow that a busy tenant could keep it behind for ever.</summary>
+    public bool IsCostly { get; private set; }
+
+    /// <summary>
+    /// Updates <see cref="IsCostly"/> after a step that was given some entries. It may have executed only the first ones.
+    /// </summary>
+    public void NoteReplay(IReadOnlyList<LaneEntry> entries, TimeSpan duration) =>
+        IsCostly =
+            duration >= _costlyEntry
+            && duration
+                >= _costlyEntry * entries.Count(e => e.Index <= Open?.Index || !Backlog.TryPeek(out var next) || e.Index < next.Index);
 
     /// <summary>The next entry of the backlog, and those that may share its commit.</summary>
     public List<LaneEntry> NextEntries() =>

@@ -117,7 +117,7 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// The number of committed entries that are not applied, without those that are deferred, or wait for a long write or for a copy.
+    /// The number of committed entries that are not applied, without those that are deferred, or wait for slow writes or for a copy.
     /// </summary>
     public long Lag
     {
@@ -125,7 +125,7 @@ internal sealed class WriteScheduler
         {
             lock (_lock)
             {
-                var active = _lanes.Lagging.Where(lane => !IsSlow(lane) && !IsStopped(lane));
+                var active = _lanes.Lagging.Where(lane => !IsSlow(lane) && !lane.IsCostly && !IsStopped(lane));
                 return _committed - _lanes.Dispatched + active.Sum(lane => lane.Backlog.Count);
             }
         }
@@ -327,21 +327,20 @@ internal sealed class WriteScheduler
     }
 
     /// <summary>
-    /// If only databases with slow writes have not reached an entry, makes their reads wait for it, and returns true. The node can then
-    /// serve the other databases.
+    /// If all entries up to one have reached their lanes, makes the reads of each database wait for them, and returns true. The node can
+    /// then serve the databases that have applied theirs.
     /// </summary>
-    public bool TryLeaveSlowLanes(LogIndex index)
+    public bool TryRequire(LogIndex index)
     {
         lock (_lock)
         {
-            var behind = _lanes.All.Where(lane => lane.Backlog.TryPeek(out var first) && first.Index <= index && !IsStopped(lane));
-            var mayLeave = _hasContent && _lanes.Dispatched >= index && behind.All(lane => lane != _lanes.Cluster && IsSlow(lane));
-            if (mayLeave)
+            var hasEntries = _hasContent && _lanes.Dispatched >= index;
+            if (hasEntries)
             {
                 _position.Acknowledge(lane: null, index);
             }
 
-            return mayLeave;
+            return hasEntries;
         }
     }
 
@@ -963,6 +962,11 @@ internal sealed class WriteScheduler
     private Lane? End(Worker worker)
     {
         var step = worker.Step;
+        if (step is WriteStep.Replay { Scope.Lane: var name } replay)
+        {
+            _lanes[name].NoteReplay(replay.Entries, _workers.DurationOf(worker));
+        }
+
         _workers.Return(worker);
         if (step is WriteStep.Sync or WriteStep.Checkpoint)
         {

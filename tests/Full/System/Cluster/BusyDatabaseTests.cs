@@ -14,8 +14,10 @@ public sealed class BusyDatabaseTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    [Fact]
-    public async Task Follower_becomes_ready_although_one_database_needs_minutes_to_catch_up()
+    [Theory]
+    [InlineData(300, 1000)]
+    [InlineData(2500, 100)]
+    public async Task Follower_becomes_ready_although_one_database_needs_minutes_to_catch_up(int count, int milliseconds)
     {
         await TestExtension.CompileAsync(Extensions);
         await using var cluster = ProcessCluster.Create(2, _ => ["--extensions", Extensions], id => id == 2 ? _slow : []);
@@ -24,9 +26,9 @@ public sealed class BusyDatabaseTests : IDisposable
         await RunAsync(cluster.Master, "main", "CREATE DATABASE busy");
         await RunAsync(cluster.Master, "busy", "CREATE TABLE t AS SELECT 0 AS n");
         (await cluster[2].StopAsync()).Should().Be(0);
-        for (var i = 0; i < 300; i++)
+        for (var i = 0; i < count; i++)
         {
-            await RunAsync(cluster.Master, "busy", "UPDATE t SET n = n + 1 WHERE nap(1000) IS NULL");
+            await RunAsync(cluster.Master, "busy", $"UPDATE t SET n = n + 1 WHERE nap({milliseconds}) IS NULL");
         }
 
         await RunAsync(cluster.Master, "main", "CREATE TABLE t AS SELECT 'meanwhile' AS a");
@@ -63,6 +65,28 @@ public sealed class BusyDatabaseTests : IDisposable
         Node.Archive.ArchiveSegment.List(archive).Max(segment => segment.Last.Value).Should().BeGreaterThanOrEqualTo(index);
         await cluster.RestartAsync(node);
         (await node.QueryAsync("SELECT n FROM t")).Rows.Should().Be("[[1]]");
+    }
+
+    [Fact]
+    public async Task Removed_node_reports_it_and_fails_although_it_is_within_a_slow_function()
+    {
+        await TestExtension.CompileAsync(Extensions);
+        string[] options = ["--extensions", Extensions, "--drain-timeout", "1s"];
+        await using var cluster = ProcessCluster.Create(2, _ => options, id => id == 2 ? _slow : []);
+        cluster[0].Start();
+        cluster[1].Start();
+        await cluster.WaitUntilAsync("another node leads", cluster.Master.IsReadyAsync);
+        await cluster.RestartAsync(cluster[2]);
+        await RunAsync(cluster.Master, "main", "CREATE TABLE t AS SELECT nap(600000) AS n");
+        await cluster.WaitUntilAsync("it is stuck", async () =>
+            (await cluster[2].PostAsync("""{"command":"query","query":"SELECT 1","consistency":"strong","timeout_ms":500}""")).Code
+            == "timeout"
+        );
+
+        (await cluster.Master.DeleteAsync("/cluster/members/2")).IsOk.Should().BeTrue();
+
+        (await cluster[2].WaitForExitAsync()).Should().Be(1);
+        cluster[2].Log.Should().Contain("was removed from this cluster");
     }
 
     private static async Task<Answer> RunAsync(ProcessNode node, string database, string query)

@@ -131,7 +131,7 @@ public sealed class ClusterToolTests : IDisposable
         await ShouldExitAsync(smaller, 1);
         smaller.Errors.Should().Contain("has the members 0, 1, 2").And.Contain("distdb members remove 2").And.Contain("--fresh");
         await ShouldExitAsync(Start("2", "--", distdb, "members", "remove", "2"), 0);
-        await ShouldExitAsync(Start("1", "--", distdb, "doctor"), 0);
+        await ShouldExitAsync(Start("1", "--", distdb, "shell", "-c", "INSERT INTO t VALUES ('two nodes')"), 0);
 
         var again = Start("2");
         await ShouldExitAsync(again, 1);

@@ -16,7 +16,6 @@ public sealed class CommandLineTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Theory]
-    [InlineData("", "ommand")]
     [InlineData("slave 2", "slave")]
     [InlineData("master", "master needs <n>.")]
     [InlineData("node", "node needs <id> and <n>.")]

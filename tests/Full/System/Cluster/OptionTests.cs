@@ -128,6 +128,8 @@ public sealed class OptionTests : IDisposable
         (await RunAsync("changes --database main --purge")).Error.Should().Contain("purged the change feed");
         await ShouldPrintAsync("promote 0", "master");
         await ShouldPrintAsync("settings --schema-changes master", "schema-changes: master");
+        (await RunAsync("reset-time")).Error.Should().Contain("needs no reset");
+        (await RunAsync("reset-time --json", HostAndPort)).Error.Should().Contain("needs no reset");
         await ShouldPrintAsync("members --csv", "https://127.0.0.1");
         await ShouldPrintAsync("members update 1 {node1} --csv", "{node1}");
         (await RunAsync("members remove 9 --csv")).Error.Should().Contain("Node 9 is not a member");

@@ -65,9 +65,11 @@ public sealed partial class ProductionTests : IDisposable
         var migration =
             blocks[7][..blocks[7].IndexOf("-d '", StringComparison.Ordinal)]
             + """-d '{"command":"exec","database":"shop","query":"CREATE TABLE IF NOT EXISTS items (name)"}'""";
-        (await RunAsync(Own, migration)).Should().Contain("not_master");
+        (await RunAsync(Own, migration)).Should().Contain("rows_affected");
         await RunAsync(Own, blocks[8]);
-        await Wait.ForAsync(async () => (await RunAsync(Own, migration)).Should().Contain("rows_affected"));
+        await Wait.ForAsync(async () =>
+            (await RunAsync(Own, migration.Replace("items", $"t{Guid.NewGuid():n}"))).Should().Contain("not_master")
+        );
 
         (await RunAsync(Own, blocks[9])).Should().Contain(Hosts().Replace(blocks[10], "127.0.0.1"));
         (await BashCommand.RunAsync(Own, "find node-3 added-nodes -perm /077 -o -name ca.key")).Should().Be((0, ""));

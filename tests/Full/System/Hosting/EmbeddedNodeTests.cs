@@ -227,23 +227,14 @@ public sealed class EmbeddedNodeTests : IDisposable
         }
 
         using var first = await StartAsync(0, 3);
-        using (var second = await StartAsync(1, 3))
-        using (var third = await StartAsync(2, 3))
+        using var second = await StartAsync(1, 3);
+        using var third = await StartAsync(2, 3, options: o => o.Join = [$"http://localhost:{_basePort}"]);
+        foreach (var joined in new[] { second, third })
         {
-            await using var connection = await OpenAsync(second);
-            await using var command = connection.CreateCommand();
-            command.CommandText = "SELECT 1";
-            // Two of three nodes would form a new cluster after three seconds.
-            command.CommandTimeout = 6;
-            (await command.Awaiting(c => c.ExecuteScalarAsync()).Should().ThrowAsync<DistDbException>())
-                .Which.Code.Should()
-                .Be("not_ready");
+            await using var there = await OpenAsync(joined);
+            there.Consistency = DistDbConsistency.Strong;
+            (await ReadAsync(there, "SELECT count(*) FROM notes")).Should().Be(0L);
         }
-
-        using var joined = await StartAsync(1, 3, options: o => o.Join = [$"http://localhost:{_basePort}"]);
-        await using var there = await OpenAsync(joined);
-        there.Consistency = DistDbConsistency.Strong;
-        (await ReadAsync(there, "SELECT count(*) FROM notes")).Should().Be(0L);
     }
 
     [Fact]

@@ -94,7 +94,7 @@ public sealed class AsOnAFileTests(SharedCluster shared) : IClassFixture<SharedC
             using var connection = ReplicatedFile.Open(_file.Path, "Foreign Keys=True;Recursive Triggers=False");
             connection.CreateFunction("own", () => 1);
             connection.Execute("PRAGMA locking_mode=NORMAL; PRAGMA journal_size_limit=1000; PRAGMA synchronous=1; PRAGMA temp_store=2");
-            connection.Execute("PRAGMA cache_size=-2000; PRAGMA busy_timeout=5000; PRAGMA optimize");
+            connection.Execute("PRAGMA cache_size=-2000; PRAGMA busy_timeout=5000; PRAGMA shrink_memory");
             using var rows = connection.ExecuteReader("SELECT name, NULL AS other FROM t");
             return $"{connection.ExecuteScalar("PRAGMA journal_mode=WAL")} {rows.Read()} {rows[0]} {rows.GetDataTypeName(1)}";
         }

@@ -42,6 +42,10 @@ public sealed class WaitingNodeTests
     }
 
     [Fact]
+    public async Task The_program_alone_lists_its_commands() =>
+        (await FakeCluster.RunToolAsync()).Output.Should().Contain("cluster <n>").And.Contain("doctor");
+
+    [Fact]
     public async Task Doctor_points_to_the_log_of_a_restore_that_fails()
     {
         await using var place = new BackupPlace();
