@@ -24,6 +24,7 @@ internal sealed class CertificateAuthority : IDisposable
         request.CertificateExtensions.Add(_id);
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign, critical: true));
+        ExpiresAt = now + lifetime;
         Certificate = Sign(request, lifetime);
     }
 
@@ -36,7 +37,7 @@ internal sealed class CertificateAuthority : IDisposable
     public CertificateAuthority(string certificate, string key, DateTimeOffset now)
     {
         using var loaded = X509Certificate2.CreateFromPem(certificate, key);
-        (_now, _name, Certificate) = (now, loaded.SubjectName, certificate);
+        (_now, _name, Certificate, ExpiresAt) = (now, loaded.SubjectName, certificate, loaded.NotAfter.ToUniversalTime());
         _key = loaded.GetECDsaPrivateKey() ?? throw new CryptographicException("The CA's key is not an ECDSA key.");
         _id = loaded.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() ?? new(loaded.PublicKey, critical: false);
     }
@@ -44,8 +45,14 @@ internal sealed class CertificateAuthority : IDisposable
     /// <summary>The certificate that nodes and clients must trust.</summary>
     public string Certificate { get; }
 
+    /// <summary>When the CA expires. Clients then reject all of its certificates.</summary>
+    public DateTimeOffset ExpiresAt { get; }
+
     /// <summary>The private key, with which one can impersonate any node.</summary>
     public string Key => _key.ExportPkcs8PrivateKeyPem();
+
+    /// <summary>When a certificate with this lifetime expires if it is issued now. It never outlives the CA.</summary>
+    public DateTimeOffset EndOf(TimeSpan lifetime) => _now + lifetime < ExpiresAt ? _now + lifetime : ExpiresAt;
 
     /// <summary>Creates the certificate of a node, and its private key.</summary>
     /// <param name="host">The node's DNS name or IP address. The certificate is also valid for the loopback addresses.</param>
@@ -83,7 +90,7 @@ internal sealed class CertificateAuthority : IDisposable
             _name,
             X509SignatureGenerator.CreateForECDsa(_key),
             _now.AddMinutes(-5),
-            _now + lifetime,
+            EndOf(lifetime),
             RandomNumberGenerator.GetBytes(16)
         );
         return certificate.ExportCertificatePem();

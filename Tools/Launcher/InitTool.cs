@@ -10,6 +10,7 @@ internal static class InitTool
 {
     private const int DefaultPort = 8080;
     private const int UnprivilegedPortMin = 1024;
+    private const string ReplaceAuthorityAdvice = "To replace it, see docs/security.md#replace-the-ca";
 
     public static Command Create()
     {
@@ -17,31 +18,33 @@ internal static class InitTool
         {
             Description =
                 $"DNS name or IP address of each node, optionally with a port [default port: {DefaultPort}]. The first is the master",
-            Arity = ArgumentArity.OneOrMore,
+            Arity = ArgumentArity.ZeroOrMore,
         };
         var to = new Option<string>("--to")
         {
-            Description = "The folder to create. With --add, the existing folder, which may also be the current one",
-            HelpName = "folder",
+            Description = "The directory to create. With --add or --renew, the existing directory, by default the current one or cluster",
+            HelpName = "directory",
             DefaultValueFactory = _ => "cluster",
         };
         var backupTo = new Option<string>("--backup-to")
         {
-            Description = "Folder on the nodes, or s3://bucket/prefix, for backups and the archived log",
+            Description = "Directory on the nodes, or s3://bucket/prefix, for backups and the archived log",
             HelpName = "location",
             DefaultValueFactory = _ => ProductionFiles.BackupFolder,
         };
         var add = new Option<bool>("--add") { Description = "Write the files for one more machine, which joins the running cluster" };
+        var renew = new Option<bool>("--renew") { Description = "Write new certificates for all nodes, which need no restart for them" };
         var command = new Command(
             "init",
             """
             Write the certificates, secrets and settings for a new cluster on several machines
 
-            It contacts no machine, and prints the next steps.
+            The command does not contact the machines. It prints the commands that copy the files to them.
 
             Examples:
               distdb init db0.example.org db1.example.org db2.example.org
               distdb init --add db3.example.org
+              distdb init --renew
             """
         )
         {
@@ -49,67 +52,55 @@ internal static class InitTool
             to,
             backupTo,
             add,
+            renew,
         };
         command.SetTool(
             async (parsed, _) =>
             {
                 var nodes = Check([.. parsed.GetValue(hosts)!.Select(ReadNode)]);
                 var folder = Path.TrimEndingDirectorySeparator(parsed.GetValue(to)!);
-                if (parsed.GetValue(add))
+
+                // The other tools run inside the directory, because they read its settings there.
+                var existing = parsed.GetResult(to) is not { Implicit: false } && File.Exists("ca.key") ? "." : folder;
+                var hasBackupTo = parsed.GetResult(backupTo) is { Implicit: false };
+                var nextSteps = (parsed.GetValue(add), parsed.GetValue(renew), nodes.Count, hasBackupTo) switch
                 {
-                    if (nodes.Count > 1 || parsed.GetResult(backupTo) is { Implicit: false })
-                    {
-                        throw WrongUsage("--add takes one host, and no --backup-to: the new node gets the settings of node 0");
-                    }
-
-                    // The other tools run inside the folder, because they read its settings there.
-                    var isInside = parsed.GetResult(to) is not { Implicit: false } && File.Exists("ca.key");
-                    await parsed.InvocationConfiguration.Output.WriteLineAsync(Add(nodes[0], isInside ? "." : folder));
-                    return ExitCode.Success;
-                }
-
-                var files = new ProductionFiles(nodes, ReadBackupTarget(parsed.GetValue(backupTo)!));
-                Write(files, folder);
-                await parsed.InvocationConfiguration.Output.WriteLineAsync(DescribeNextSteps(files, folder));
+                    (false, true, 0, false) => WithAuthority(existing, authority => Renew(authority, existing)),
+                    (_, true, _, _) => throw WrongUsage(
+                        "--renew renews the certificates of all nodes, and takes no host, --add or --backup-to"
+                    ),
+                    (true, _, 1, false) => WithAuthority(existing, authority => Add(authority, nodes[0], existing)),
+                    (true, _, _, _) => throw WrongUsage(
+                        "--add takes one host, and no --backup-to: the new node gets the settings of node 0"
+                    ),
+                    (_, _, 0, _) => throw WrongUsage("Name the host of each node, as in \"distdb init db0 db1 db2\""),
+                    _ => Write(new ProductionFiles(nodes, ReadBackupTarget(parsed.GetValue(backupTo)!)), folder),
+                };
+                await parsed.InvocationConfiguration.Output.WriteLineAsync(nextSteps);
                 return ExitCode.Success;
             }
         );
         return command;
     }
 
-    /// <summary>Writes the files of another node, and returns the next steps.</summary>
-    /// <exception cref="ToolException">The cluster cannot have this node, or the folder cannot be used.</exception>
-    private static string Add(Uri node, string folder)
+    /// <summary>Loads the CA from a cluster's directory, and runs a change that needs it.</summary>
+    /// <returns>The next steps, as the change returns them.</returns>
+    /// <exception cref="ToolException">The directory or its CA cannot be used.</exception>
+    private static string WithAuthority(string folder, Func<CertificateAuthority, string> change)
     {
         var keyPath = Path.Combine(folder, "ca.key");
         if (!File.Exists(keyPath))
         {
-            throw WrongUsage($"{keyPath} does not exist. Use --to with the folder that \"distdb init\" created for this cluster");
+            throw WrongUsage($"{keyPath} does not exist. Use --to with the directory that \"distdb init\" created for this cluster");
         }
 
-        int id;
         try
         {
-            var existing = ProductionFiles.ReadNodes(folder);
-            id = existing.Keys.Max() + 1;
-
-            // A node whose files were written by hand may be running, although no list contains it.
-            while (Directory.Exists(Path.Combine(folder, ProductionFiles.FolderOf(id))))
-            {
-                id++;
-            }
-
-            if (id > NodeLocation.NodeCountMax)
-            {
-                throw WrongUsage(
-                    $"The new node would get the id {id}, but ids end at {NodeLocation.NodeCountMax}. For more nodes, start another cluster"
-                );
-            }
-
-            _ = Check([.. existing.Values, node]);
-            var certificate = File.ReadAllText(Path.Combine(folder, "ca.pem"));
-            using var authority = new CertificateAuthority(certificate, File.ReadAllText(keyPath), DateTimeOffset.UtcNow);
-            ProductionFiles.AddNode(folder, authority, id, node, existing.Values);
+            var (certificate, now) = (File.ReadAllText(Path.Combine(folder, "ca.pem")), DateTimeOffset.UtcNow);
+            using var authority = new CertificateAuthority(certificate, File.ReadAllText(keyPath), now);
+            return authority.ExpiresAt > now
+                ? change(authority)
+                : throw WrongUsage($"The CA expired on {authority.ExpiresAt:yyyy-MM-dd}. {ReplaceAuthorityAdvice}");
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException)
         {
@@ -118,11 +109,59 @@ internal static class InitTool
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or InvalidDataException)
         {
             throw new ToolException(
-                $"{e.Message} Correct that, delete the new node's folder if it exists, and try again.",
+                $"{e.Message} Correct that, and try again. After --add, first delete the new node's directory if it exists.",
                 ExitCode.Failure
             );
         }
+    }
 
+    /// <summary>Writes a new certificate and key for every node, and returns the next steps.</summary>
+    private static string Renew(CertificateAuthority authority, string folder)
+    {
+        var nodes = ProductionFiles.ReadNodes(folder);
+        foreach (var (id, node) in nodes)
+        {
+            ProductionFiles.RenewCertificate(folder, authority, id, node);
+        }
+
+        // Only these two files, because the settings and secrets on the machines may be newer than those in this directory.
+        var copies = nodes.Select(node =>
+            $"rsync -pog --chown=root:distdb --chmod=F640 {PathOf(folder, node.Key)}/node.* {DestinationOf(node.Value)}"
+        );
+        var end = authority.EndOf(ProductionFiles.CertificateLifetime);
+        var warning = end == authority.ExpiresAt ? $" The CA expires on that day too. {ReplaceAuthorityAdvice}." : "";
+        return $"""
+            Wrote new certificates, which are valid until {end:yyyy-MM-dd}.{warning}
+
+            1. Copy them to the machines. The nodes use them within a few seconds, without a restart:
+                 {string.Join("\n     ", copies)}
+            2. Check the new date:
+                 distdb doctor
+            """;
+    }
+
+    /// <summary>Writes the files of another node, and returns the next steps.</summary>
+    /// <exception cref="ToolException">The cluster cannot have this node.</exception>
+    private static string Add(CertificateAuthority authority, Uri node, string folder)
+    {
+        var existing = ProductionFiles.ReadNodes(folder);
+        var id = existing.Keys.Max() + 1;
+
+        // A node whose files were written by hand may be running, although no list contains it.
+        while (Directory.Exists(Path.Combine(folder, ProductionFiles.FolderOf(id))))
+        {
+            id++;
+        }
+
+        if (id > NodeLocation.NodeCountMax)
+        {
+            throw WrongUsage(
+                $"The new node would get the id {id}, but ids end at {NodeLocation.NodeCountMax}. For more nodes, start another cluster"
+            );
+        }
+
+        _ = Check([.. existing.Values, node]);
+        ProductionFiles.AddNode(folder, authority, id, node, existing.Values);
         return $"""
             Wrote the files for node {id} to {Path.GetFullPath(Path.Combine(folder, ProductionFiles.FolderOf(id)))}.
 
@@ -172,18 +211,22 @@ internal static class InitTool
                 $"--backup-to is \"{target}\"; it must be an absolute path or s3://bucket/prefix, with letters, digits and \"._-/\""
             );
 
-    /// <exception cref="ToolException">The folder is in use, or cannot be written.</exception>
-    private static void Write(ProductionFiles files, string folder)
+    /// <summary>Writes the files of a new cluster, and returns the next steps.</summary>
+    /// <exception cref="ToolException">The directory is in use, or cannot be written.</exception>
+    private static string Write(ProductionFiles files, string folder)
     {
         // An earlier backup key may be the only one for existing backups.
         if (Path.Exists(folder))
         {
-            throw WrongUsage($"{folder} already exists, and may have the keys of a cluster. Choose another folder with --to, or use --add");
+            throw WrongUsage(
+                $"{folder} already exists, and may contain a cluster's keys. Choose another directory with --to, or use --add"
+            );
         }
 
         try
         {
             files.WriteTo(folder, DateTimeOffset.UtcNow);
+            return DescribeNextSteps(files, folder);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -199,7 +242,7 @@ internal static class InitTool
         var copies = files.Nodes.Select((node, id) => DescribeCopy(folder, id, node));
         var access =
             ObjectLocation.IsLocation(files.BackupTarget)
-                ? $"\n   First add the store's AWS_* variables to distdb.env and .env in each {folder}/node-* folder."
+                ? $"\n   First add the store's AWS_* variables to distdb.env and .env in each {folder}/node-* directory."
             : files.BackupTarget == ProductionFiles.BackupFolder ? ""
             : $"\n   Create {files.BackupTarget} with the owner distdb, and add it to ReadWritePaths (systemctl edit distdb).";
         var warning = files.Nodes.Count < 3 ? "\n\nWith fewer than three nodes, writes stop if one node fails." : "";
@@ -214,13 +257,17 @@ internal static class InitTool
                  distdb backup --check --replay --from {files.BackupTarget} --archive {files.BackupTarget}/log
                  distdb doctor
             4. Keep {folder} in a safe place, away from the nodes and their backups. Backups cannot be read without its backup.key.
-               Its ca.key renews the certificates, which expire in {ProductionFiles.CertificateLifetime.Days} days.{warning}
+               The certificates expire in {ProductionFiles.CertificateLifetime.Days} days.
+               To renew them, run "distdb init --renew" in that directory.{warning}
             """;
     }
 
     private static string DescribeCopy(string folder, int id, Uri node) =>
-        $"rsync -rpog --chown=root:distdb --chmod=D750,F640 {(folder == "." ? "" : $"{folder}/")}{ProductionFiles.FolderOf(id)}/ "
-        + $"root@{node.Host}:{ProductionFiles.SettingsFolder}/";
+        $"rsync -rpog --chown=root:distdb --chmod=D750,F640 {PathOf(folder, id)}/ {DestinationOf(node)}";
+
+    private static string PathOf(string folder, int id) => (folder == "." ? "" : $"{folder}/") + ProductionFiles.FolderOf(id);
+
+    private static string DestinationOf(Uri node) => $"root@{node.Host}:{ProductionFiles.SettingsFolder}/";
 
     private static ToolException WrongUsage(string problem) => new($"{problem}. Nothing was written.", ExitCode.WrongUsage);
 }

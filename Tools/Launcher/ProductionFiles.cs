@@ -133,6 +133,19 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
         added.Write($"{id}={AddressOf(node)}\n");
     }
 
+    /// <summary>Replaces the certificate and the key in a node's directory, which is created if the operator has moved it away.</summary>
+    /// <param name="folder">A directory that <see cref="WriteTo"/> has written.</param>
+    /// <param name="authority">The CA of that directory.</param>
+    /// <param name="id">The id of the node.</param>
+    /// <param name="node">Its https address.</param>
+    /// <exception cref="IOException">A file cannot be written.</exception>
+    /// <exception cref="UnauthorizedAccessException">A file cannot be written.</exception>
+    public static void RenewCertificate(string folder, CertificateAuthority authority, int id, Uri node)
+    {
+        var (certificate, key) = authority.Issue(node.IdnHost, CertificateLifetime);
+        Write(Path.Combine(folder, FolderOf(id)), [("node.pem", certificate), ("node.key", key)], FileMode.Create);
+    }
+
     /// <summary>The value of the last <c>name=value</c> with this name, without quotes; null if there is none.</summary>
     private static string? ValueOf(string name, string[] pairs) =>
         pairs.LastOrDefault(pair => pair.StartsWith($"{name}=", StringComparison.Ordinal))?[(name.Length + 1)..].Trim('"');
@@ -143,12 +156,12 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
     private static string WildcardFor(IEnumerable<Uri> nodes) =>
         nodes.Any(node => node.HostNameType == UriHostNameType.IPv6) ? "::" : "0.0.0.0";
 
-    private static void Write(string folder, IEnumerable<(string Name, string Text)> files)
+    private static void Write(string folder, IEnumerable<(string Name, string Text)> files, FileMode mode = FileMode.CreateNew)
     {
         PrivateFiles.CreateFolder(folder);
         foreach (var (name, text) in files)
         {
-            using var writer = new StreamWriter(PrivateFiles.OpenWrite(Path.Combine(folder, name), FileMode.CreateNew));
+            using var writer = new StreamWriter(PrivateFiles.OpenWrite(Path.Combine(folder, name), mode));
             writer.Write(text + "\n");
         }
     }
@@ -157,7 +170,7 @@ internal sealed record ProductionFiles(IReadOnlyList<Uri> Nodes, string BackupTa
 
     private string ToolSettings() =>
         $"""
-            # Settings of the distdb tools. They read this file if they run in its folder.
+            # Settings of the distdb tools. They read this file if they run in its directory.
             DISTDB_URL={string.Join(',', Nodes.Select(AddressOf))}
             DISTDB_CA=ca.pem
             DISTDB_TOKEN_FILE=admin.token

@@ -184,6 +184,7 @@ public sealed class OptionTests : IDisposable
         await ShouldPrintAsync("man", ".TH");
         await ShouldPrintAsync("init db.example.org --to {folder}/new --backup-to /backups", "--from /backups");
         await ShouldPrintAsync("init --add db1.example.org --to {folder}/new", "Wrote the files for node 1");
+        await ShouldPrintAsync("init --renew --to {folder}/new", "Wrote new certificates");
         await ShouldPrintAsync("run --extract {folder}/hook", "DistDb.StartupHook.dll");
         await ShouldRunProgramAsync();
         await ShouldGiveUpAsync();

@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using DistDb.Data;
 using DistDb.Tests.Support;
 using DistDb.Tools;
+using DistDb.Tools.Launcher;
 
 namespace DistDb.Tests.System.Cluster;
 
@@ -77,6 +78,12 @@ public sealed partial class ProductionTests : IDisposable
         await Wait.ForAsync(async () => (await RunAsync(Own, blocks[11])).Should().MatchRegex($"{_port + 3}.* voter "));
         (await RunAsync(Own, blocks[7].Replace("db1.", "db3.", StringComparison.Ordinal))).Should().Contain("""[["coffee"]]""");
 
+        var before = await ServedCertificateAsync(3);
+        var renewal = Markdown.CodeBlocks("sh", Repository.Read("docs/security.md")).Single(block => block.Contains("init --renew"));
+        (await RunAsync(Own, renewal)).Should().Contain("node-3/node.* root@127.0.0.1:/etc/distdb/");
+        await Wait.ForAsync(async () => (await ServedCertificateAsync(3)).Should().NotBe(before, "the node needs no restart"));
+        (await BashCommand.RunAsync(Own, "find node-* -perm /077")).Should().Be((0, ""));
+
         // With a CA, an address without a scheme means https.
         await Wait.ForAsync(() => RunAsync(SettingsOf(3), "distdb health --url db3.example.org:8080"));
     }
@@ -118,6 +125,23 @@ public sealed partial class ProductionTests : IDisposable
         (await BashCommand.RunAsync(Own, "rm -r node-0; distdb init --add e.example.org")).Output.Should().Contain("copy of /etc/distdb");
     }
 
+    [Theory]
+    [InlineData(100, 0, "The CA expires on that day too")]
+    [InlineData(-1, ExitCode.WrongUsage, "The CA expired on")]
+    public async Task Renewed_certificates_do_not_outlive_their_CA(int daysLeft, int exitCode, string message)
+    {
+        await RunAsync(_folder.FullName, "distdb init a.example.org b.example.org; rm -r cluster/node-1");
+        using var authority = new CertificateAuthority("old", DateTimeOffset.UtcNow.AddDays(-10), TimeSpan.FromDays(10 + daysLeft));
+        await File.WriteAllTextAsync(Path.Combine(Own, "ca.pem"), authority.Certificate);
+        await File.WriteAllTextAsync(Path.Combine(Own, "ca.key"), authority.Key);
+
+        var result = await BashCommand.RunAsync(_folder.FullName, "distdb init --renew");
+
+        result.ExitCode.Should().Be(exitCode);
+        result.Output.Should().Contain(message).And.Contain($"{authority.ExpiresAt:yyyy-MM-dd}");
+        File.Exists(Path.Combine(SettingsOf(1), "node.pem")).Should().Be(exitCode == 0);
+    }
+
     [Fact]
     public async Task No_node_is_added_after_the_highest_id()
     {
@@ -132,6 +156,9 @@ public sealed partial class ProductionTests : IDisposable
     [InlineData("a.example.org a.example.org:8080", "two nodes")]
     [InlineData("--add a.example.org", "ca.key does not exist")]
     [InlineData("--add a.example.org b.example.org", "one host")]
+    [InlineData("", "Name the host of each node")]
+    [InlineData("--renew", "ca.key does not exist")]
+    [InlineData("--renew a.example.org", "takes no host")]
     [InlineData("https://a.example.org", "not a valid host")]
     [InlineData("a.example.org:0", "not a valid host")]
     [InlineData("1234", "not a valid host")]
@@ -182,6 +209,10 @@ public sealed partial class ProductionTests : IDisposable
         command.CommandText = "INSERT INTO orders (item) VALUES ('coffee') RETURNING id";
         Console.WriteLine($"Saved order {await command.ExecuteScalarAsync()}");
     }
+
+    /// <summary>The certificate that a node presents to a new connection, which curl has verified with the cluster's CA.</summary>
+    private Task<string> ServedCertificateAsync(int id) =>
+        RunAsync(Own, $"curl -so /dev/null --cacert ca.pem -w '%{{certs}}' https://db{id}.example.org:8080/health/ready");
 
     /// <summary>Runs commands of the page, which must succeed, and returns their output.</summary>
     private async Task<string> RunAsync(string folder, string commands)
