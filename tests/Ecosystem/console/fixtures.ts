@@ -58,12 +58,16 @@ export async function expectAccessible(page: Page, ...rules: string[]): Promise<
     await page.evaluate(axeSource)
   }
 
-  const runOnly: Axe.RunOnly =
+  const options: Axe.RunOptions =
     rules.length > 0
-      ? { type: 'rule', values: rules }
-      : { type: 'tag', values: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'best-practice'] }
-  const violations = await page.evaluate(async runOnly => (await axe.run({ runOnly, resultTypes: ['violations'] })).violations, runOnly)
-  const serious = violations.filter(v => v.impact === 'serious' || v.impact === 'critical')
+      ? { runOnly: { type: 'rule', values: rules } }
+      : {
+          runOnly: { type: 'tag', values: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'best-practice'] },
+          // Voice control finds an element by its visible text. axe has this rule switched off by default.
+          rules: { 'label-content-name-mismatch': { enabled: true } },
+        }
+  const violations = await page.evaluate(async all => (await axe.run({ ...all, resultTypes: ['violations'] })).violations, options)
+  const serious = violations.filter(v => v.impact === 'serious' || v.impact === 'critical' || v.id === 'empty-table-header')
   expect(serious.map(v => `${v.id}: ${v.nodes.map(n => `${n.target.join(' ')} ${n.failureSummary ?? ''}`).join('; ')}`)).toEqual([])
 }
 

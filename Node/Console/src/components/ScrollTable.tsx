@@ -1,4 +1,4 @@
-import { Table } from '@mantine/core'
+import { Table, VisuallyHidden } from '@mantine/core'
 import type { ReactNode } from 'react'
 
 interface RightColumn {
@@ -37,7 +37,7 @@ export function ScrollTable({ label, columns, className, children }: ScrollTable
           <Table.Tr>
             {columns.map(column =>
               typeof column === 'string' ? (
-                <Table.Th key={column}>{column}</Table.Th>
+                <Table.Th key={column}>{column || <VisuallyHidden>Actions</VisuallyHidden>}</Table.Th>
               ) : (
                 <Table.Th key={column.name} ta={column.align}>
                   {column.name}

@@ -27,7 +27,7 @@ export function Palette() {
       <Button
         variant="default"
         size="xs"
-        aria-label="Search tables and commands"
+        aria-label="Search Ctrl+K"
         aria-keyshortcuts="Control+K"
         onClick={() => setOpened('commands')}
         px={8}

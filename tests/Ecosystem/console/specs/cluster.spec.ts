@@ -140,6 +140,7 @@ test('shows the progress of a node that catches up, in log entries or in bytes o
           snapshot: n.id === 2 ? snapshot : null,
           commit_index: newest,
           applied_index: newest - (n.id === 2 ? lag : 0),
+          reached_index: newest - (n.id === 2 ? lag : 0),
         },
       })),
     })

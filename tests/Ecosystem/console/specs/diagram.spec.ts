@@ -28,7 +28,7 @@ test('lists the tables of a database, and draws them with their foreign keys', a
 
   // Tables are to the left of those that they refer to.
   const left = async (name: string) => (await diagram.getByRole('link', { name }).boundingBox())!.x
-  expect(await left('loans')).toBeLessThan(await left('books, refers to authors'))
+  expect(await left('loans')).toBeLessThan(await left('books, id key, author integer, refers to authors'))
   const width = async () => (await diagram.getByRole('link', { name: 'loans' }).boundingBox())!.width
   const before = await width()
   await page.getByRole('button', { name: 'Zoom in' }).click()
@@ -40,6 +40,6 @@ test('lists the tables of a database, and draws them with their foreign keys', a
 test('the diagram fits a phone', async ({ page, cluster }) => {
   await page.setViewportSize({ width: 400, height: 800 })
   await page.goto(`${cluster.url(0)}/#/data/drawn?show=diagram`)
-  await expect(page.getByRole('link', { name: 'loans, refers to books' })).toBeVisible()
+  await expect(page.getByRole('link', { name: 'loans, book, at text, refers to books' })).toBeVisible()
   await expectToFit(page)
 })

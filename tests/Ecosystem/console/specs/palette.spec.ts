@@ -12,7 +12,7 @@ test('Ctrl+K finds tables, pages and commands', async ({ page, cluster }) => {
   await page.keyboard.press('Enter')
   await expect(page.getByText('findable has no rows')).toBeVisible()
 
-  await page.getByRole('button', { name: 'Search tables and commands' }).click()
+  await page.getByRole('button', { name: 'Search Ctrl+K' }).click()
   await page.getByRole('textbox', { name: 'Search', exact: true }).fill('switch to node 2')
   await page.keyboard.press('Enter')
   await expect(page.getByRole('combobox', { name: 'Connected node' })).toHaveValue('Node 2')
@@ -32,7 +32,7 @@ test('a question mark lists the keyboard shortcuts, except while typing', async 
 test('the search fits a phone', async ({ page, cluster }) => {
   await page.setViewportSize({ width: 360, height: 700 })
   await page.goto(cluster.url(0))
-  await page.getByRole('button', { name: 'Search tables and commands' }).click()
+  await page.getByRole('button', { name: 'Search Ctrl+K' }).click()
   await expect(page.getByRole('textbox', { name: 'Search', exact: true })).toBeFocused()
   await expectToFit(page)
 })

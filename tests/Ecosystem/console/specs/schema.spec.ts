@@ -25,6 +25,8 @@ test('creates a table with a foreign key, adds a column and an index, and drops 
   const sql = page.getByRole('region', { name: 'SQL statement' })
   await expect(sql).toContainText("label TEXT NOT NULL DEFAULT 'it''s new'")
   await expect(sql).toContainText('maker_id INTEGER REFERENCES makers (id) ON DELETE CASCADE')
+  const hiddenPx = await page.getByRole('region', { name: 'New columns' }).evaluate(table => table.scrollWidth - table.clientWidth)
+  expect(hiddenPx, 'the buttons at the end of a row are visible without scrolling').toBe(0)
   await expectAccessible(page)
   await page.getByRole('button', { name: 'Create table' }).click()
   await expect(page.getByText('items has no rows')).toBeVisible()

@@ -76,11 +76,14 @@ interface BoxProps {
 function Box({ database, box: { table, columns, hidden, x, y, width, height }, keys, onActive }: BoxProps) {
   const own = keys.filter(k => k.table === table.name)
   const parents = [...new Set(own.map(k => k.parent))]
+  const typeOf = (c: (typeof columns)[number]) => (c.primary_key ? 'key' : c.type.toLowerCase().replace(/\(.*/, ''))
+  const rest = hidden > 0 ? [`and ${hidden} more`] : []
+  const visibleText = [table.name, ...columns.map(c => `${c.name} ${typeOf(c)}`.trim()), ...rest].join(', ')
   return (
     <a
       href={hrefOf('data', database, table.name)}
       className="diagram-table"
-      aria-label={parents.length === 0 ? table.name : `${table.name}, refers to ${parents.join(', ')}`}
+      aria-label={parents.length === 0 ? visibleText : `${visibleText}, refers to ${parents.join(', ')}`}
       draggable={false}
       onPointerEnter={() => onActive(table.name)}
       onPointerLeave={() => onActive(null)}
@@ -90,22 +93,22 @@ function Box({ database, box: { table, columns, hidden, x, y, width, height }, k
       <svg x={x} y={y} width={width} height={height} aria-hidden="true">
         <rect className="diagram-box" x={0.5} y={0.5} width={width - 1} height={height - 1} rx={4} />
         <text className="diagram-name" x={10} y={headPx - 9}>
-          {table.name}
+          {table.name}{' '}
         </text>
         <line x1={0} x2={width} y1={headPx - 0.5} y2={headPx - 0.5} />
         {columns.map((c, i) => (
           <g key={c.name} data-key={c.primary_key || own.some(k => k.columns.includes(c.name)) || undefined}>
             <text x={10} y={headPx + i * rowPx + 14}>
-              {c.name}
+              {c.name}{' '}
             </text>
             <text className="diagram-type" x={width - 8} y={headPx + i * rowPx + 14}>
-              {c.primary_key ? 'key' : c.type.toLowerCase().replace(/\(.*/, '')}
+              {typeOf(c)}{' '}
             </text>
           </g>
         ))}
         {hidden > 0 && (
           <text x={10} y={headPx + columns.length * rowPx + 14}>
-            and {hidden} more
+            {rest}
           </text>
         )}
       </svg>

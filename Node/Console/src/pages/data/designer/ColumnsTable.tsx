@@ -162,7 +162,7 @@ function ParentSelect({ number, column: { name, parent }, tables, onChange }: Pa
     )
   }
   return (
-    <Group gap={4} wrap="nowrap">
+    <Group gap={4}>
       <Select
         aria-label={`Column ${number} refers to`}
         placeholder="nothing"
@@ -184,7 +184,7 @@ function ParentSelect({ number, column: { name, parent }, tables, onChange }: Pa
             { value: deleteRules[2], label: 'set to NULL' },
           ]}
           onChange={rule => onChange({ parent: { ...parent, onDelete: rule as ParentColumn['onDelete'] } })}
-          w={130}
+          w={140}
         />
       )}
     </Group>
