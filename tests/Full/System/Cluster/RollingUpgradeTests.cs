@@ -9,9 +9,8 @@ using DistDb.Tests.Support;
 namespace DistDb.Tests.System.Cluster;
 
 /// <summary>
-/// Replaces the program of one node after the other under load: with a postponed upgrade, back to the old one, and with a complete upgrade.
-/// If this release cannot work with the previous one, it kills all nodes instead, and starts them with the new program.
-/// The cluster has tokens, backups and an archive, and clients of both versions. <c>tests/run.sh upgrade</c> provides the previous one.
+/// Upgrades a cluster under load, which has tokens, backups and an archive, and clients of this release and the previous one.
+/// <c>tests/run.sh upgrade</c> provides the previous release, and a next one: this build with a higher protocol version and log format.
 /// </summary>
 [Trait("Suite", "upgrade")]
 public sealed class RollingUpgradeTests(ITestOutputHelper output)
@@ -21,16 +20,36 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     private readonly ConcurrentQueue<string> _acknowledged = [];
     private volatile bool _isDone;
 
-    private static bool IsRolling => ProtocolVersion.OldestPeer < ProtocolVersion.Current;
-
-    /// <param name="isLeaderFirst">Whether the leader is replaced first, or last.</param>
-    /// <param name="needsSnapshots">Whether each node stays down until it needs a snapshot, at first from the other version.</param>
-    [Theory]
-    [InlineData(true, true)]
-    [InlineData(false, false)]
-    public async Task No_request_fails_during_an_upgrade_and_a_downgrade(bool isLeaderFirst, bool needsSnapshots)
+    /// <summary>How the programs of the nodes are replaced.</summary>
+    public enum Procedure
     {
-        var previous = Environment.GetEnvironmentVariable("PREVIOUS_DISTDB") ?? throw Prerequisites.Missing("tests/run.sh upgrade");
+        /// <summary>
+        /// From this release to the next, node by node: with a postponed upgrade, back again, and with a complete upgrade.
+        /// </summary>
+        Rolling,
+
+        /// <summary>The same, but the leader is first, and each node stays down until it needs a snapshot from the other version.</summary>
+        RollingWithSnapshots,
+
+        /// <summary>From the previous release to this one, after an orderly stop of all nodes.</summary>
+        StopAll,
+
+        /// <summary>From the previous release to this one, after all nodes were killed.</summary>
+        KillAll,
+    }
+
+    [Theory]
+    [InlineData(Procedure.Rolling)]
+    [InlineData(Procedure.RollingWithSnapshots)]
+    [InlineData(Procedure.StopAll)]
+    [InlineData(Procedure.KillAll)]
+    public async Task No_request_fails_during_an_upgrade_and_a_downgrade(Procedure procedure)
+    {
+        var isRolling = procedure is Procedure.Rolling or Procedure.RollingWithSnapshots;
+        var needsSnapshots = procedure is Procedure.RollingWithSnapshots;
+        var (previous, upgraded, upgradedProtocol) = isRolling
+            ? (DistDbProcess.Executable, ProgramIn("NEXT_DISTDB"), ProtocolVersion.Current + 1)
+            : (ProgramIn("PREVIOUS_DISTDB"), DistDbProcess.Executable, ProtocolVersion.Current);
 
         var settings =
             $"--backup-to backups --backup-every 5s --archive archive --archive-every 1s{(needsSnapshots ? " --log-tail 100" : "")}";
@@ -49,7 +68,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         var token = (await RunToolAsync(cluster, previous, "token create application --role write")).Trim();
         await RunToolAsync(cluster, previous, "backup main --to before.db");
         var oldProvider = new AssemblyLoadContext("previous").LoadFromAssemblyPath(
-            Path.Combine(Path.GetDirectoryName(previous)!, "DistDb.Data.dll")
+            Path.Combine(Path.GetDirectoryName(ProgramIn("PREVIOUS_DISTDB"))!, "DistDb.Data.dll")
         );
         var oldConnection = oldProvider.GetType(typeof(DistDbConnection).FullName!)!;
         List<Task> clients = [];
@@ -65,8 +84,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
 
         try
         {
-            await (IsRolling ? UpgradeOneByOneAsync() : UpgradeAtOnceAsync());
-            await WaitForProtocolAsync(cluster, ProtocolVersion.Current);
+            await (isRolling ? UpgradeOneByOneAsync() : UpgradeAtOnceAsync());
+            await WaitForProtocolAsync(cluster, upgradedProtocol);
             (await cluster.Master.ExecAsync(Update)).Status.Should().Be(200);
             await RunToolAsync(cluster, previous, "backup --to after.tar");
             await ContinueAsync();
@@ -81,25 +100,34 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         rows.Select(r => r[0].GetString()).Order().Should().Equal(_acknowledged.Order());
         cluster.Nodes.SelectMany(n => n.QuarantineFiles).Should().BeEmpty("no replica had to be repaired");
         output.WriteLine($"{_acknowledged.Count} writes and as many strong reads succeeded.");
-        await CheckRestoresAsync(cluster);
-        await CheckRefusalsAsync(cluster, previous);
+        await CheckRestoresAsync(cluster, upgraded);
+        await CheckRefusalsAsync(cluster, previous, upgraded);
 
         async Task UpgradeOneByOneAsync()
         {
-            await ReplaceAllAsync(DistDbProcess.Executable, "--postpone-upgrade");
-            await WaitForProtocolAsync(cluster, ProtocolVersion.OldestPeer);
+            await ReplaceAllAsync(upgraded, "--postpone-upgrade");
+            await WaitForProtocolAsync(cluster, upgradedProtocol - 1);
             (await cluster.Master.GetAsync("/cluster")).Text.Should().Contain("is not complete, because node 0 postpones the upgrade");
             await ReplaceAllAsync(previous);
-            await ReplaceAllAsync(DistDbProcess.Executable);
+            await ReplaceAllAsync(upgraded);
         }
 
         async Task UpgradeAtOnceAsync()
         {
             await ContinueAsync();
+            if (procedure is Procedure.StopAll)
+            {
+                (await Task.WhenAll(cluster.Nodes.Select(node => node.StopAsync()))).Should().AllBeEquivalentTo(0);
+            }
+
             foreach (var node in cluster.Nodes)
             {
-                node.Kill();
-                node.Executable = DistDbProcess.Executable;
+                if (node.IsRunning)
+                {
+                    node.Kill();
+                }
+
+                node.Executable = upgraded;
             }
 
             cluster.StartAll();
@@ -111,7 +139,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         async Task ReplaceAllAsync(string executable, params string[] options)
         {
             var leader = await cluster.FindLeaderAsync();
-            foreach (var node in cluster.Nodes.OrderByDescending(n => (n == leader) == isLeaderFirst))
+            foreach (var node in cluster.Nodes.OrderByDescending(n => (n == leader) == needsSnapshots))
             {
                 (await cluster.Master.ExecAsync(Update)).Status.Should().Be(200);
                 (await node.StopAsync()).Should().Be(0);
@@ -139,6 +167,9 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         }
     }
 
+    private static string ProgramIn(string variable) =>
+        Environment.GetEnvironmentVariable(variable) ?? throw Prerequisites.Missing("tests/run.sh upgrade");
+
     private static async Task WaitForProtocolAsync(ProcessCluster cluster, int version)
     {
         foreach (var node in cluster.Nodes)
@@ -150,7 +181,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     }
 
     /// <summary>After the upgrade, the previous version can neither use a member's folder nor join, and its attempts do no harm.</summary>
-    private static async Task CheckRefusalsAsync(ProcessCluster cluster, string previous)
+    private static async Task CheckRefusalsAsync(ProcessCluster cluster, string previous, string upgraded)
     {
         var member = cluster[2];
         (await member.StopAsync()).Should().Be(0);
@@ -158,7 +189,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         member.Start();
         (await member.WaitForExitAsync()).Should().NotBe(0);
         member.Log.Should().Contain("Nothing was changed; use the version that wrote it");
-        member.Executable = DistDbProcess.Executable;
+        member.Executable = upgraded;
         await cluster.RestartAsync(member);
         await CheckAsync(cluster);
 
@@ -194,7 +225,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
     }
 
     /// <summary>The previous version's backup and the newest scheduled one each give all rows, with the archive of both versions.</summary>
-    private async Task CheckRestoresAsync(ProcessCluster cluster)
+    private async Task CheckRestoresAsync(ProcessCluster cluster, string upgraded)
     {
         var last = (await cluster.Master.ExecAsync(Update)).Json.GetProperty("index").GetInt64();
         await cluster.WaitUntilAsync("the log is archived, and there is a scheduled backup", async () =>
@@ -203,7 +234,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output)
         );
         foreach (var backup in (string[])["backups --source main", "before.db"])
         {
-            await RunToolAsync(cluster, DistDbProcess.Executable, $"restore copy --replace --from {backup} --archive archive --at {last}");
+            await RunToolAsync(cluster, upgraded, $"restore copy --replace --from {backup} --archive archive --at {last}");
             var count = await new Tenant("copy", GuardedCluster.Admin).RunAsync(cluster.Master, "SELECT count(DISTINCT key) FROM t");
             count.Rows.Should().Be($"[[{_acknowledged.Count}]]");
         }
