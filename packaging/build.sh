@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Builds packages, with checksums and SBOMs. Any machine with the .NET SDK 10 can build them for all systems.
 #
-# Usage: packaging/build.sh [--output FOLDER] [TARGET...]     default: artifacts/packages, and all targets
+# Usage: packaging/build.sh [--output DIRECTORY] [TARGET...]  default: artifacts/packages, and all targets
 #   nuget        the NuGet packages for applications
 #   tool         the .NET tool
+#   npm          the npm package for the failover of libSQL clients
 #   linux-x64, linux-arm64, osx-arm64, win-x64
 #                an archive with a program that does not need .NET. For this machine's Linux, it is a native executable, which is also
 #                packaged for Debian. For other systems, and without clang or gcc, it contains the .NET runtime.
@@ -110,10 +111,11 @@ if [[ ${1:-} == --output && $# -ge 2 ]]; then
   out=$2
   shift 2
 fi
-(($# > 0)) || set -- nuget tool linux-x64 linux-arm64 osx-arm64 win-x64
+(($# > 0)) || set -- nuget tool npm linux-x64 linux-arm64 osx-arm64 win-x64
 for target in "$@"; do
   case $target in
     nuget | tool | linux-x64 | linux-arm64 | osx-arm64) ;;
+    npm) has npm || { echo "packaging/build.sh: the target npm requires Node.js and npm; install them." >&2; exit 1; } ;;
     win-x64) has zip || { echo "packaging/build.sh: win-x64 requires zip; install it (on Debian: apt-get install zip)." >&2; exit 1; } ;;
     -h | --help) usage; exit ;;
     *) usage >&2; exit 2 ;;
@@ -137,6 +139,7 @@ for target in "$@"; do
       done
       ;;
     tool) build pack DistDb.csproj -p:PackAsTool=true -o "$out" ;;
+    npm) npm pack ./Clients/JavaScript --pack-destination "$out" --silent >/dev/null ;;
     *) build_archive "$target" ;;
   esac
 done
