@@ -35,7 +35,7 @@ mv "$work/MyProject" "$work/Moved"
 rm -r "$work/cache"
 dotnet run --project "$work/Moved"
 
-sed -n '/^## Kill a node/,/^## Quick start/p' README.md >"$work/demonstration.md"
+sed -n '/^## Kill a node/,/^## Tutorials/p' README.md >"$work/demonstration.md"
 for tutorial in "$work/demonstration.md" docs/tutorials/*.md; do
   echo "Following $tutorial ..."
   export_todo_ports

@@ -41,6 +41,7 @@ public sealed class DocumentedCommandTests : IDisposable
         "distdb run --file ./notes.db ",
         "curl localhost:5001",
         "curl -X POST localhost:5001",
+        "distdb init ",
         "distdb recover ",
         "distdb changes ",
         "distdb move ",
@@ -119,6 +120,9 @@ public sealed class DocumentedCommandTests : IDisposable
         (await RunAsync(cluster, """distdb shell --csv -c "SELECT name, age + 1 FROM people" """)).Output.Should().Contain("Ann,42");
         (await RunAsync(cluster, "sqlite3 people.db 'SELECT name, age + 2 FROM people'")).Output.Should().Be("Ann|43\n");
         (await RunAsync(cluster, "sqlite3 turso.db 'PRAGMA auto_vacuum'")).Output.Should().Be("0\n", "Turso 0.8.4 writes only then");
+        (await RunAsync(cluster, "curl localhost:8080/metrics -H \"Authorization: Bearer $(cat distdb.token)\""))
+            .Output.Should()
+            .ContainAll(["process_open_fds", "distdb_database_file_bytes{"], "the dashboard needs them from the token for Prometheus");
         (await File.ReadAllTextAsync(Path.Combine(_folder.FullName, "report.csv"))).Should().StartWith("users");
     }
 
