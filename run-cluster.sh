@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds DistDb, and runs "distdb cluster" with the same arguments: a master and n nodes on this machine, until Ctrl-C.
-# Usage: run-cluster.sh <n> [--base-port PORT] [--data FOLDER] [--fresh] [--tls] [-- COMMAND...]
+# Usage: run-cluster.sh <n> [--base-port PORT] [--data DIRECTORY] [--fresh] [--tls] [-- COMMAND...]
 # This script must run with the bash 3.2 and the BSD tools of macOS.
 set -euo pipefail
 # Without symbolic links: with two paths for one folder, the build misses the packages of referenced projects.

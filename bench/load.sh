@@ -26,7 +26,7 @@ clean_up() {
 trap clean_up EXIT
 trap 'exit 130' INT TERM HUP
 
-echo "Data folder: $data ($(stat -f -c %T "$data"))" >&2
+echo "Data directory: $data ($(stat -f -c %T "$data"))" >&2
 "$root/run-cluster.sh" 2 --base-port "$port" --data "$data" -- "${bench[@]}" --data "$data" "$@" &
 cluster_pid=$!
 status=0

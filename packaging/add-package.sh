@@ -36,7 +36,7 @@ solution_folder() { # project-folder
 (($# >= 2)) || { sed -n '2,3s/^# //p' "$0" >&2; exit 2; }
 project=$1
 shift
-[[ -f $project ]] || compgen -G "$project/*proj" >/dev/null || fail "$project is neither a project nor its folder."
+[[ -f $project ]] || compgen -G "$project/*proj" >/dev/null || fail "$project is neither a project nor its directory."
 folders=$(for package in "$@"; do folders_of "$package"; done | tr ' ' '\n' | sort -u)
 target=$project
 [[ -d $target ]] || target=$(dirname "$project")
@@ -60,4 +60,4 @@ for package in "$@"; do
   log=$(dotnet add "$project" package "$package" --version "$version" --no-restore) || fail "$log"
 done
 dotnet restore "$project" -v quiet
-echo "Added $* $version. Commit $config and the folder distdb-packages beside it."
+echo "Added $* $version. Commit $config and the directory distdb-packages next to it."

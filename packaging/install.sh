@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the command distdb, and installs it as a .NET tool. Needs no root. Run it again to replace an earlier build.
-# Usage: packaging/install.sh [FOLDER]     default: the folder of your .NET tools, ~/.dotnet/tools
+# Usage: packaging/install.sh [DIRECTORY]     default: the directory of your .NET tools, ~/.dotnet/tools
 set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd -P)
 [[ $# -le 1 && ${1:-} != -* ]] || { sed -n '2,3s/^# //p' "$0" >&2; exit 2; }
