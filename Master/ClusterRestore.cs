@@ -201,8 +201,8 @@ internal sealed partial class ClusterRestore(
             return Target.Index == main.Index
                 ? backup.ReportUnchanged()
                 : throw new PointInTimeException(
-                    $"The archive {archive.Target} has no log of the backup's cluster. Correct --archive; or, to restore only the backup, "
-                        + $"name its file and add --at {main.Index}."
+                    $"The archive {archive.Target} contains no log from the cluster that made the backup. Correct --archive; or, to "
+                        + $"restore only the backup, name its file and add --at {main.Index}."
                 );
         }
 
@@ -238,9 +238,9 @@ internal sealed partial class ClusterRestore(
     [LoggerMessage(
         EventId = 816,
         Level = LogLevel.Error,
-        Message = "The database {Database} was not restored: {Reason}. The cluster starts without it. Add it with distdb "
-            + "restore from a backup in which it is intact; distdb backup --check shows which. Do so soon, because the old cluster's "
-            + "backups begin to expire after a day."
+        Message = "The database {Database} was not restored: {Reason}. The cluster starts without it. Add it with distdb restore from a "
+            + "backup in which it is intact; distdb backup --check shows which backups are intact. Do so soon, because the old "
+            + "cluster's backups begin to expire after a day."
     )]
     private partial void LogOmitted(string database, string reason);
 
@@ -255,7 +255,7 @@ internal sealed partial class ClusterRestore(
     [LoggerMessage(
         EventId = 818,
         Level = LogLevel.Warning,
-        Message = "No tokens were restored. {Reason} Create the tokens of the applications again."
+        Message = "No tokens were restored. {Reason} Create new tokens for your applications."
     )]
     private partial void LogNoTokens(string reason);
 

@@ -100,7 +100,7 @@ internal sealed record BackupSettings(
         if (ObjectLocation.IsLocation(path))
         {
             var location = ObjectLocation.TryParse(path)
-                ?? throw new SettingsException($"{option} is \"{path}\"; use a folder, or s3://bucket/prefix.");
+                ?? throw new SettingsException($"{option} is \"{path}\"; use a directory, or s3://bucket/prefix.");
             var provider = ObjectStore.Provider
                 ?? throw new SettingsException(
                     $"{option} is {location}, but this application has no support for object storage. Add the package DistDb.S3."
@@ -111,6 +111,6 @@ internal sealed record BackupSettings(
         }
 
         var full = Path.GetFullPath(path);
-        return File.Exists(full) ? throw new SettingsException($"{option} is {full}, which is a file; it must be a folder.") : full;
+        return File.Exists(full) ? throw new SettingsException($"{option} is {full}, which is a file; it must be a directory.") : full;
     }
 }

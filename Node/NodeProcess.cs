@@ -208,8 +208,8 @@ internal static partial class NodeProcess
         if (settings.IsReadReplica && node.Topology.Membership.IsVoter(node.Id))
         {
             throw new SettingsException(
-                $"Node {node.Id} is a voter of its cluster, so it cannot start as a read replica. Nothing was changed. Start it as before; "
-                    + $"or remove it (distdb members remove {node.Id}), then start it with an empty data folder."
+                $"Node {node.Id} is a voter of its cluster, so it cannot start as a read replica. Nothing was changed. Start it as "
+                    + $"before; or remove it (distdb members remove {node.Id}), then start it with an empty data directory."
             );
         }
     }

@@ -91,14 +91,14 @@ internal sealed partial class OrderlyStop(
     [LoggerMessage(
         EventId = 459,
         Level = LogLevel.Warning,
-        Message = "The stop rolls back {Count} transactions that were idle, or did not end within --drain-timeout."
+        Message = "The node is stopping, and rolls back {Count} transactions that were idle or did not finish within --drain-timeout."
     )]
     private static partial void LogTransactionsEnd(ILogger logger, int count);
 
     [LoggerMessage(
         EventId = 102,
         Level = LogLevel.Information,
-        Message = "The node is stopping: it lets open transactions end, transfers leadership, and completes open requests."
+        Message = "The node is stopping: it waits for open transactions to finish, transfers leadership, and completes open requests."
     )]
     private static partial void LogStopping(ILogger logger);
 }

@@ -248,7 +248,8 @@ internal static partial class StartupBanner
     [LoggerMessage(
         EventId = 115,
         Level = LogLevel.Warning,
-        Message = "Call AddDistDb before any use of SQLite. Now statements have no limits of memory and stack, and file locks can be lost."
+        Message = "Call AddDistDb before any use of SQLite. Because SQLite was used first, statements have no memory or stack limits, and "
+            + "file locks can be lost."
     )]
     private static partial void LogUnlimited(ILogger logger);
 }

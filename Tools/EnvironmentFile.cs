@@ -28,8 +28,9 @@ internal static class EnvironmentFile
             if (HostSystem.Current.IsControlledByOthers(Path.GetFullPath(Name)))
             {
                 throw new ToolException(
-                    $"The file {Path.GetFullPath(Name)} belongs to another user, or all users can change it, so its settings could send "
-                        + "your token to any address. Nothing was done; use another folder, or correct the file's owner and permissions.",
+                    $"The file {Path.GetFullPath(Name)} belongs to another user, or is writable by all users, so its settings could send "
+                        + "your token to any address. Nothing was done; use another directory, or correct the "
+                        + "file's owner and permissions.",
                     ExitCode.Failure
                 );
             }

@@ -86,7 +86,7 @@ internal static class ManualTool
             .SH ENVIRONMENT
             A variable in brackets, such as DISTDB_URL, is used if the option is not given. Variables can also be set in the file
             .I .env
-            in the current folder. Options override variables, and variables override the file.
+            in the current directory. Options override variables, and variables override the file.
             .PP
             DISTDB_SHELL_HISTORY is the history file of the shell. If it is empty, no history is saved.
             .SH EXIT STATUS

@@ -271,8 +271,8 @@ public sealed class DistDbConnectionStringBuilder : DbConnectionStringBuilder
         if (!AllowDowngrade && TrustedAddresses is [var trusted, ..] && NodeAddress.IsDowngrade(ServerAddresses[0], trusted))
         {
             throw new ArgumentException(
-                $"The connection string's \"{ServersKey}\" have https, but its \"{TrustedKey}\" have http, so they would get the token in "
-                    + $"plain text. Use https, or add \"{DowngradeKey}=true\"."
+                $"The connection string's \"{ServersKey}\" use https, but its \"{TrustedKey}\" use http, so the token would be sent to "
+                    + $"them in plain text. Use https, or add \"{DowngradeKey}=true\"."
             );
         }
     }

@@ -249,7 +249,7 @@ public sealed class DistDbNode : IHostedService, IAsyncDisposable, IDisposable
                 $"Another process already runs node {location.Id} in {Path.GetFullPath(location.DataFolder)}. Nothing was changed; stop "
                     + (
                         isDesignTime
-                            ? "that process, or run this tool with its user, its temporary folder and the same path in DataFolder."
+                            ? "that process, or run this tool with its user, its temporary directory and the same path in DataFolder."
                             : "that process, or set another NodeId or DataFolder."
                     ),
                 e

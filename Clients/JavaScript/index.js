@@ -52,7 +52,7 @@ export function createFetch({
 
   function checkEncryption(fromOption, from, toOption, to) {
     if (!allowDowngrade && from.startsWith('https:') && to?.startsWith('http:')) {
-      const problem = `"${fromOption}" has https, but "${toOption}" has http, and would get the token in plain text.`;
+      const problem = `"${fromOption}" uses https, but "${toOption}" uses http, so the token would be sent in plain text.`;
       throw new TypeError(`${problem} Use https, or set "allowDowngrade".`);
     }
   }

@@ -161,7 +161,9 @@ internal sealed class ReplicatedConnection
         _file.RequireIntact(onlyReads: false);
         return IsAutocommit
             ? LocalCopy.Download(_database)
-            : throw ResultCodes.Unsupported("A copy would not have what the open transaction sees. No copy was made; commit first.");
+            : throw ResultCodes.Unsupported(
+                "A copy would not contain the data that the open transaction sees. No copy was made; commit first."
+            );
     }
 
     /// <summary>Rolls back its transaction, and ends its handle. Its statements fail from now on.</summary>

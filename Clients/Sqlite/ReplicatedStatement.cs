@@ -227,8 +227,8 @@ internal sealed class ReplicatedStatement
             // The application would put the values into the wrong properties.
             _ = Connection.Describe(_statement, isOutdated: true);
             throw ResultCodes.Unsupported(
-                "Another client has changed the schema, so the query has other columns than when it was prepared. No row was returned; run "
-                    + "it again."
+                "Another client has changed the schema, so the query has different columns than when it was prepared. No row was "
+                    + "returned; run it again."
             );
         }
     }

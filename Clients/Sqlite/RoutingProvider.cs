@@ -736,7 +736,7 @@ internal class RoutingProvider(ISQLite3Provider local) : ISQLite3Provider
         Handles.Find<object>(handle) is null
             ? local
             : throw new NotSupportedException(
-                $"{function} is not available, because this file is a database of DistDb. Nothing was done. For copies, use "
-                    + "'distdb backup' and 'distdb restore'; for settings, use PRAGMA."
+                $"{function} is not available, because this file is replicated by DistDb. Nothing was done. For copies, use 'distdb "
+                    + "backup' and 'distdb restore'; for settings, use PRAGMA."
             );
 }

@@ -46,7 +46,7 @@ internal static class StartupHook
                 break;
             case "System.Data.SQLite":
                 Console.Error.WriteLine(
-                    "distdb: This program has loaded System.Data.SQLite. Files that it opens with that are NOT replicated."
+                    "distdb: This program has loaded System.Data.SQLite. Files that it opens with that library are NOT replicated."
                 );
                 break;
         }

@@ -137,7 +137,7 @@ internal sealed class ArchivePlan
             {
                 throw new PointInTimeException(
                     $"The timeline {target.Timeline} contains the timeline {Timeline} only up to {PointInTime.Describe(Index, TimeMs)}, "
-                        + $"from which it was restored. For the later writes of that timeline, add --timeline {Timeline}."
+                        + $"from which it was restored. To restore the later writes of that timeline, add --timeline {Timeline}."
                 );
             }
 
@@ -279,9 +279,9 @@ internal sealed class ArchivePlan
             throw new PointInTimeException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"The archive lacks the entries {index + 1} to {lacking}. Add the archives of other "
-                        + $"nodes, or use a backup that was made at entry {lacking} or later. The latest point "
-                        + $"that can be restored is {PointInTime.Describe(index, timeMs)}."
+                    $"The archive is missing the entries {index + 1} to {lacking}. Add the archives of other nodes, or use a backup that "
+                        + $"was made at entry {lacking} or later. The latest point that can be restored is "
+                        + $"{PointInTime.Describe(index, timeMs)}."
                 )
             );
         }

@@ -152,7 +152,7 @@ internal sealed class ArchiveReplay : IDisposable
                 break;
             case RepairOperation { Keeper: not null } keep when keep.Name == _name:
                 // The replay could have produced the result that has lost.
-                throw CannotPass(context.Index, $"an operator has chosen one node's copy of \"{_name}\" there");
+                throw CannotPass(context.Index, $"an operator chose to keep one node's copy of \"{_name}\" at that entry");
             case RepairOperation { ConfirmsRejection: true } repair when repair.Name == _name && repair.ComparedAt > _rejection?.Entry:
                 _rejection = null;
                 break;
@@ -242,7 +242,7 @@ internal sealed class ArchiveReplay : IDisposable
     {
         if (archived.HadOtherResult)
         {
-            throw CannotPass(context.Index, "the nodes of DistDb 0.6 have chosen another result for it than their leader's");
+            throw CannotPass(context.Index, "the nodes of DistDb 0.6 chose a different result for it than their leader");
         }
 
         try
@@ -286,8 +286,8 @@ internal sealed class ArchiveReplay : IDisposable
         new(
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"Entry {index} cannot be repeated, because {reason}. Points up to entry {index - 1} can be restored, and later ones "
-                    + $"from a later backup."
+                $"Entry {index} cannot be replayed, because {reason}. Points up to entry {index - 1} can be restored, and later points "
+                    + $"require a later backup."
             )
         );
 

@@ -53,7 +53,7 @@ internal sealed class ArchivedLog
         const string IfNew = "If the cluster is new, try again in a minute (--archive-every).";
         throw new PointInTimeException(
             all.Count == 0
-                ? $"No log archive (distdb-log-*.db) was found in {names}. Use the folder given to a node's --archive option. {IfNew}"
+                ? $"No log archive (distdb-log-*.db) was found in {names}. Use the directory given to a node's --archive option. {IfNew}"
                 : $"The backup belongs to the timeline {parts[^1].Timeline}, but the archive in {names} belongs to "
                     + $"{NameList.Abbreviate([.. all.Select(p => Timeline.ShortIdOf(p.TimelineId)).Distinct()])}. Use the archive of a "
                     + $"node of the same cluster. {IfNew}"
@@ -140,8 +140,8 @@ internal sealed class ArchivedLog
             {
                 var failure = _failures[ordered[0]];
                 throw new PointInTimeException(
-                    $"{failure.Message} No other usable file has entry {next}. Add another node's archive, or restore to a point before "
-                        + $"entry {next}.",
+                    $"{failure.Message} No other usable file contains entry {next}. Add another node's archive, or restore to a point "
+                        + $"before entry {next}.",
                     failure.InnerException
                 );
             }

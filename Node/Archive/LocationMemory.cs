@@ -22,8 +22,8 @@ internal sealed class LocationMemory(string path, string location)
         if (!hasFiles && HadFiles)
         {
             throw new IOException(
-                "its earlier files have disappeared, so this node writes no new ones. If it is on a share, mount that. "
-                    + $"If the files were deleted on purpose, also delete {path}"
+                "its earlier files have disappeared, so this node does not write new files. If the location is a network share, mount "
+                    + $"it. If the files were deleted on purpose, also delete {path}"
             );
         }
 

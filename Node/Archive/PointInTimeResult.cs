@@ -31,7 +31,8 @@ internal sealed record PointInTimeResult(
     /// <param name="end">Where the log of the running cluster ends.</param>
     public string? DescribeMissingWrites(LogEnd end) =>
         TimelineId != end.TimelineId
-            ? $"The result is of the timeline {Timeline.ShortIdOf(TimelineId)}, up to {Point}. It has no writes of this cluster's timeline."
+            ? $"The restored data comes from the timeline {Timeline.ShortIdOf(TimelineId)}, up to {Point}. It contains no writes from "
+                + "this cluster's timeline."
         : Index < end.Index ? $"The archive ends at {Point}. Later writes are not archived yet, and were not restored."
         : null;
 }

@@ -96,7 +96,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
             _problems.AddRange(log.Failures);
             if (archives.Count > 0 && !segments.Exists(segment => one.Log.Any(part => part.Timeline.Id == segment.TimelineId)))
             {
-                _problems.Add($"The archive has no log of the timeline {one}.");
+                _problems.Add($"The archive contains no log for the timeline {one}.");
             }
         }
 
@@ -437,7 +437,7 @@ internal sealed class BackupCheck(IReadOnlyList<string> archives, BackupKeys? ke
 
             if (index < limit && !mayHaveGap && log.EndOfGapAfter(new(index)) is { } lacking)
             {
-                _problems.Add($"The archive lacks the entries {index + 1} to {lacking} of the timeline {log.Head.Timeline}.");
+                _problems.Add($"The archive is missing the entries {index + 1} to {lacking} of the timeline {log.Head.Timeline}.");
             }
         }
         catch (PointInTimeException e) when (e.IsOfFile)

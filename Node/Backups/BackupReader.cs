@@ -33,7 +33,7 @@ internal static class BackupReader
             var (sums, gaps) = await ReadListAsync(reader, cancellation);
             foreach (var gap in gaps.Where(includes))
             {
-                damaged?.Invoke(gap, "It was not backed up, because the node had no good file of it. Use another backup for it.");
+                damaged?.Invoke(gap, "It was not backed up, because the node had no intact copy. Restore it from another backup.");
             }
 
             var missing = sums.Keys.Where(includes).ToHashSet();
@@ -132,5 +132,5 @@ internal static class BackupReader
         file == TokenFile.Name ? file
         : DatabaseName.TryParse(Path.GetFileNameWithoutExtension(file), out var name) && name.Value + DatabaseFile.Extension == file
             ? name.Value
-        : throw new InvalidDataException($"it has a file that is not a database: {file}.");
+        : throw new InvalidDataException($"it contains a file that is not a database: {file}.");
 }

@@ -568,7 +568,11 @@ internal sealed partial class BackupSchedule(
     )]
     private partial void LogGap(string database, string reason);
 
-    [LoggerMessage(EventId = 807, Level = LogLevel.Warning, Message = "The next backup cannot use the objects of an earlier one: {Reason}")]
+    [LoggerMessage(
+        EventId = 807,
+        Level = LogLevel.Warning,
+        Message = "The next backup cannot reuse the objects of an earlier backup: {Reason}"
+    )]
     private partial void LogListUnused(string reason);
 
     [LoggerMessage(

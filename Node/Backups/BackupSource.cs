@@ -124,7 +124,7 @@ internal sealed record BackupSource(string Location, string? Older = null)
     /// <param name="reason">Why, as a sentence.</param>
     public string DescribeFailure(string reason) =>
         $"{Location} cannot be used: {reason.TrimEnd('.')}."
-        + (Older is null ? "" : $" To restore the next older backup, name it: {Older}.");
+        + (Older is null ? "" : $" To restore the next older backup, specify it: {Older}.");
 
     /// <summary>
     /// The timelines whose backups can be rolled forward to a target. A cluster that was restored has a new log, so the backups from before

@@ -157,7 +157,7 @@ internal sealed class BackupStore(IBackupTarget target, BackupKeys? keys, int no
             )
             {
                 // This node was paused, and has lost its lock. The other one may be deleting objects that this list names.
-                throw new IOException($"Another node has made the backup {rival} meanwhile");
+                throw new IOException($"Another node has made the backup {rival} in the meantime");
             }
 
             mayBePublished = true;

@@ -93,8 +93,8 @@ internal sealed class ExtractedBackup
                 // Older data must not silently take the place of what the backup should have.
                 DatabaseFile.Delete(DatabaseFile.PathIn(_folder, database.Name));
                 failures[database.Name] =
-                    $"{damage} The older backup {database.Gap!.EarlierBackup} has an intact copy. "
-                    + "Restore that one, or add the archive to get the later writes too.";
+                    $"{damage} The older backup {database.Gap!.EarlierBackup} has an intact copy. Restore that backup, or add the "
+                    + "archive to get the later writes too.";
             }
             else if (database.Object is null)
             {
@@ -104,8 +104,8 @@ internal sealed class ExtractedBackup
             else
             {
                 warnings.Add(
-                    $"\"{database.Name}\" is only as of {PointInTime.Describe(database.Gap!.Index, database.Gap.TimeMs)}, because its "
-                        + $"later backups have failed. {Advice}"
+                    $"\"{database.Name}\" is available only as of {PointInTime.Describe(database.Gap!.Index, database.Gap.TimeMs)}, "
+                        + $"because its later backups have failed. {Advice}"
                 );
             }
         }
@@ -189,7 +189,7 @@ internal sealed class ExtractedBackup
         {
             if (BackupFile.Describe(path) is not { } backup || backup.Database != Path.GetFileNameWithoutExtension(path))
             {
-                throw new InvalidDataException($"{Path.GetFileName(path)} is missing in the backup, or was not written by DistDb.");
+                throw new InvalidDataException($"{Path.GetFileName(path)} is missing from the backup, or was not written by DistDb.");
             }
 
             List<string> warnings = [];
@@ -214,7 +214,7 @@ internal sealed class ExtractedBackup
         var described = Names.Select(name => DatabaseFile.PathIn(_folder, name)).Where(File.Exists).Select(BackupFile.Describe);
         var any = described.FirstOrDefault(description => description is not null)
             ?? throw new InvalidDataException(
-                _damaged.GetValueOrDefault(main) ?? $"\"{main}\" is missing in the backup, or was not written by DistDb."
+                _damaged.GetValueOrDefault(main) ?? $"\"{main}\" is missing from the backup, or was not written by DistDb."
             );
         Point = any with { Database = main, ForeignKeys = true, Origin = null };
         if (_only is not null && _only != main)
@@ -248,7 +248,7 @@ internal sealed class ExtractedBackup
         );
         if (!_damaged.IsEmpty && !await source.ExistsAsync(cancellation))
         {
-            throw new IOException("The backup has expired while it was read.");
+            throw new IOException("The backup expired while it was being read.");
         }
 
         DamagedObjects = [.. list.Contents.Where(content => _damaged.ContainsKey(content.Owner)).Select(content => content.Object.Name)];

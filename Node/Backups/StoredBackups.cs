@@ -134,7 +134,8 @@ internal sealed class StoredBackups(
                 return Refuse(
                     FailureCode.Conflict,
                     $"The files for {target?.ToString() ?? source.Location} contain writes that this cluster does not have. Another "
-                        + "cluster runs on a copy of its directories, and uses the same location. Choose an earlier point"
+                        + "cluster runs on a copy of this cluster's data directories, and uses the same location. "
+                        + "Choose an earlier point"
                 );
             }
 

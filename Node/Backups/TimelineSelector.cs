@@ -119,14 +119,14 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
         {
             throw new PointInTimeException(
                 $"The timeline {named} had stopped before another cluster was started from it, whose writes would be missing: "
-                    + $"{StoredTimeline.Describe(successors)}. Name that one with --timeline. To restore {named} anyway, give its newest "
-                    + $"list in {location} to --restore-from."
+                    + $"{StoredTimeline.Describe(successors)}. Select the newer timeline with --timeline. To restore {named} anyway, "
+                    + $"pass its newest .list file in {location} to --restore-from."
             );
         }
 
         Warnings.AddRange(
             descendants.Select(one =>
-                $"The timeline {one.Timeline} descends from {named}, which --timeline names. Its writes were not restored."
+                $"The timeline {one.Timeline} descends from {named}, which you selected with --timeline. Its writes were not restored."
             )
         );
     }
@@ -158,7 +158,8 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
             var known = stored.Select(one => one.Timeline).Concat(own is null ? [] : [own]).ToList();
             return known.Find(timeline => timeline.ShortId == named)
                 ?? throw new PointInTimeException(
-                    $"The timeline {named} cannot be restored from {location}. These can: {StoredTimeline.Describe(stored)}."
+                    $"The timeline {named} cannot be restored from {location}. These timelines are available: "
+                        + $"{StoredTimeline.Describe(stored)}."
                 );
         }
 
@@ -166,8 +167,8 @@ internal sealed class TimelineSelector(string? named, Timeline? own, IReadOnlyLi
         if (heads is not [var only])
         {
             throw new PointInTimeException(
-                $"{location} has {heads.Count} branches of history, and only you can know which one is right: "
-                    + $"{StoredTimeline.Describe(heads)}. Name one of them with --timeline, or give its newest list as the backup."
+                $"{location} has {heads.Count} branches of history, and DistDb cannot tell which one you want: "
+                    + $"{StoredTimeline.Describe(heads)}. Select one with --timeline, or specify its newest .list file as the backup."
             );
         }
 

@@ -18,7 +18,7 @@ internal sealed record GeneratedKeys(long? Rowid, IReadOnlyList<SqlValue> Return
         new(
             FailureCode.UnexpectedKeys,
             "The write was already executed by an earlier request with the same id, whose keys are no longer known. They may differ "
-                + "from those that its client was told. Check them, and discard the write."
+                + "from the keys that were reported to its client. Check the keys, and discard the write."
         );
 
     /// <summary>Whether it has inserted a row whose rowid is not a column, and so no key.</summary>

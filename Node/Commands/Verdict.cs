@@ -58,7 +58,7 @@ internal sealed record Alarm(long Index, long Since, string Reason)
     public static Failure RefusalOf(string database) =>
         new(
             FailureCode.Repairing,
-            $"The replicas of the database \"{database}\" differ, and no majority is known to be right. Nothing was done. Only reads with "
-                + "consistency \"local\" work until that is settled; distdb doctor shows the cause, and how to end this alarm."
+            $"The replicas of the database \"{database}\" differ, and no majority is known to be right. Nothing was done. Only reads "
+                + "with consistency \"local\" work until this is resolved; distdb doctor shows the cause and how to clear the alarm."
         );
 }

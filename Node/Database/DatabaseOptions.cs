@@ -140,7 +140,7 @@ internal sealed record DatabaseOptions
             .Add(
                 "--max-result",
                 SettingGroup.Limits,
-                "Maximum size in bytes of a query's row, and of the result of a write or of a query with \"max_rows\".",
+                "Maximum size in bytes of a row that a query returns, and of the whole result of a write or of a query with \"max_rows\".",
                 SettingValues.Bytes(1 << 10, 1 << 30),
                 options => options.ResultBytesMax,
                 (options, value) => options with { ResultBytesMax = value }
@@ -165,8 +165,8 @@ internal sealed record DatabaseOptions
             .Add(
                 "--readers",
                 SettingGroup.Advanced,
-                "Maximum number of concurrent queries of a token or database; others wait. Default: twice the number of cores, "
-                    + "at least 4.",
+                "Maximum number of concurrent queries per token or database; further queries wait. Default: twice the "
+                    + "number of cores, at least 4.",
                 SettingValues.Count(1, 1024),
                 options => options.ReaderCount,
                 (options, value) => options with { ReaderCount = value }
@@ -174,8 +174,8 @@ internal sealed record DatabaseOptions
             .Add(
                 "--open-databases",
                 SettingGroup.Advanced,
-                "Maximum number of open databases; others are opened when they are used. Default: what fits into the memory "
-                    + "and file handles.",
+                "Maximum number of open databases; others are opened when they are used. Default: as many as the memory "
+                    + "and file handle limits allow.",
                 SettingValues.Count(2, 100_000),
                 options => options.OpenDatabasesMax,
                 (options, value) => options with { OpenDatabasesMax = value }
@@ -183,7 +183,7 @@ internal sealed record DatabaseOptions
             .Add(
                 "--compact-when",
                 SettingGroup.Advanced,
-                "Make a database file smaller if more than this percentage of it is unused. 100% disables it.",
+                "Shrink a database file if more than this percentage of it is unused. 100% disables it.",
                 SettingValues.Percent,
                 options => options.FreePercentMax,
                 (options, value) => options with { FreePercentMax = value }

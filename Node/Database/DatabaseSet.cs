@@ -823,7 +823,7 @@ internal sealed class DatabaseSet : IDisposable
         {
             Missing.SetAside(
                 name,
-                $"The database {PathOf(name)} was restored while this node lacked a file that is needed for that.",
+                $"The database {PathOf(name)} was restored while this node did not have the file that the restore required.",
                 hasMissedRestore: true
             );
         }

@@ -28,7 +28,7 @@ internal sealed class MemoryBudget(long bytesMax, long freeBytes = 0)
 
     /// <summary>The error if the rows of a statement in a transaction get no memory while they are collected.</summary>
     public static Failure ExhaustedByResult { get; } =
-        ExhaustedBut("The statement had no effect; run it again in a moment, or let it return fewer rows.");
+        ExhaustedBut("The statement had no effect; run it again in a moment, or return fewer rows.");
 
     /// <summary>The limit in bytes.</summary>
     public long BytesMax { get; } = bytesMax;

@@ -51,10 +51,10 @@ internal sealed class SqliteExtensions
         var pattern = $"*{HostSystem.Current.LibraryExtension}";
         string[] files = Directory.Exists(folder)
             ? [.. Directory.GetFiles(Path.GetFullPath(folder), pattern).Order(StringComparer.Ordinal)]
-            : throw new SettingsException($"The folder \"{folder}\" for SQLite extensions does not exist.");
+            : throw new SettingsException($"The directory \"{folder}\" for SQLite extensions does not exist.");
         if (files.Length == 0)
         {
-            throw new SettingsException($"The folder \"{folder}\" contains no SQLite extensions ({pattern}).");
+            throw new SettingsException($"The directory \"{folder}\" contains no SQLite extensions ({pattern}).");
         }
 
         SqliteLibrary.Initialize();

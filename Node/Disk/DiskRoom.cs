@@ -56,7 +56,7 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
             : $"{free}. This needs at least {Format(neededBytes)}, and must leave {Format(FreeBytes - allowedBytes)}.";
         var isKept = use == DiskUse.Write && !IsStalled && neededBytes > allowedBytes && neededBytes <= allowedBytes + KeptBytes;
         return new(
-            isKept ? $"{message} That room is for the next backup, without which the archive cannot shrink." : message,
+            isKept ? $"{message} The remaining space is reserved for the next backup, without which the archive cannot shrink." : message,
             use,
             neededBytes
         )
@@ -69,9 +69,9 @@ internal readonly record struct DiskRoom(string Owner, long FreeBytes, long Rese
     /// <param name="sortingBytes">The size of those files.</param>
     public DiskFullException RefuseSorting(long sortingBytes) =>
         new(
-            $"The disk of {Owner} has {Format(sortingBytes)} of files for sorting and temporary tables, and keeps its remaining "
-                + $"{Format(FreeBytes)} for backups, restores and writes. All running statements and transactions share this limit, so "
-                + "a retry may succeed when others have ended.",
+            $"The disk of {Owner} holds {Format(sortingBytes)} of files for sorting and temporary tables, and keeps its remaining "
+                + $"{Format(FreeBytes)} for backups, restores and writes. All running statements and transactions share this limit, so a "
+                + "retry may succeed when others have ended.",
             DiskUse.Temporary,
             neededBytes: 0
         );

@@ -67,7 +67,9 @@ internal sealed class ChunkCipher : IDisposable
 
         return keys.Find(header[KeyIdAt..SaltAt]) is { } key
             ? new(key, header)
-            : throw new InvalidDataException($"The file's key is not in {keys.Path}. Add it there; if it is, the file is damaged.");
+            : throw new InvalidDataException(
+                $"The file's key is not in {keys.Path}. Add the key there. If it is already there, the file is damaged."
+            );
     }
 
     /// <summary>Encrypts the next chunk in place.</summary>

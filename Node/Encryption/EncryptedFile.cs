@@ -55,7 +55,7 @@ internal static class EncryptedFile
             return keys is null or { AllowsUnencrypted: true }
                 ? path
                 : throw new InvalidDataException(
-                    "The file is not encrypted, so the key does not prove where it comes from. If you trust it, add --allow-unencrypted."
+                    "The file is not encrypted, so its origin cannot be verified with the key. If you trust it, add --allow-unencrypted."
                 );
         }
 

@@ -56,8 +56,8 @@ internal static class CodeFolder
         if (HostSystem.Current.IsControlledByOthers(directory.FullName))
         {
             throw new IOException(
-                $"The folder {directory.FullName} belongs to another user, or all users can change it, so they could replace the code that "
-                    + "the program loads. Use another folder, or correct its owner and permissions."
+                $"The directory {directory.FullName} belongs to another user, or is writable by all users, so another user could replace "
+                    + "the code that the program loads. Use another directory, or correct its owner and permissions."
             );
         }
     }

@@ -54,7 +54,7 @@ internal sealed partial class Windows : HostSystem
         const FileOptions AsFolder = (FileOptions)0x0200_0000;
         using var handle = Directory.Exists(folder)
             ? File.OpenHandle(folder, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, AsFolder)
-            : throw new DirectoryNotFoundException($"The folder {folder} could not be synced, because it does not exist.");
+            : throw new DirectoryNotFoundException($"The directory {folder} could not be synced, because it does not exist.");
 
         // Network shares have no such function; their server syncs names.
         if (!FlushFileBuffers(handle) && Marshal.GetLastPInvokeError() is var error and not InvalidFunction)

@@ -84,8 +84,8 @@ internal static class ClusterRecovery
         if (!File.Exists(folder.RaftLogPath))
         {
             throw new RaftStorageException(
-                $"The Raft log {folder.RaftLogPath} does not exist. Nothing was changed; specify the data folder "
-                    + "and the id of a node of the cluster."
+                $"The Raft log {folder.RaftLogPath} does not exist. Nothing was changed; specify the data directory and the id "
+                    + "of a node of the cluster."
             );
         }
 

@@ -63,8 +63,8 @@ internal sealed class ArchiveRoom(LogArchiveOptions options, RaftStorage log, Da
             {
                 return new(
                     $"The disk of {room.Owner} has {DiskRoom.Format(room.FreeBytes)} free, and the database \"{database}\" has written "
-                        + $"{DiskRoom.Format(share.Bytes)} to the log's archive. The remaining room is kept for other databases and for "
-                        + "backups.",
+                        + $"{DiskRoom.Format(share.Bytes)} to the log's archive. The remaining space is reserved for "
+                        + "other databases and for backups.",
                     DiskUse.Write,
                     logBytes
                 )

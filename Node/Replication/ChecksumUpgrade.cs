@@ -47,9 +47,9 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
         if (File.Exists(path) && File.ReadLines(path).FirstOrDefault()?.Split(' ') is [{ Length: > 0 } name, ..])
         {
             throw new IOException(
-                $"DistDb 0.6 has found that the replicas of the database \"{name}\" differ, and has not settled that. Nothing was changed. "
-                    + "Start all nodes with 0.6 again, and choose a copy with distdb verify --keep, or restore or drop the database. If "
-                    + "other nodes have already been upgraded, start this one once with --rebuild instead."
+                $"DistDb 0.6 has found that the replicas of the database \"{name}\" differ, and the difference has not been resolved. "
+                    + "Nothing was changed. Start all nodes with 0.6 again, and choose a copy with distdb verify --keep, or restore or "
+                    + "drop the database. If other nodes have already been upgraded, start this one once with --rebuild instead."
             );
         }
     }
@@ -92,7 +92,8 @@ internal sealed partial class ChecksumUpgrade(NodeFolder folder, SqliteExtension
     [LoggerMessage(
         EventId = 479,
         Level = LogLevel.Warning,
-        Message = "The database \"{Database}\" works, but still has no checksums. {Problem} Correct that; the next start tries again."
+        Message = "The database \"{Database}\" works, but still has no checksums. {Problem} Fix the problem; the node tries again "
+            + "at its next start."
     )]
     private partial void LogNotAdded(string database, string problem);
 

@@ -168,12 +168,12 @@ internal sealed partial class DiskMonitor(
     [LoggerMessage(
         EventId = 457,
         Level = LogLevel.Error,
-        Message = "The disk of {Folder} has {Free} free, which is too little for the next log entry. This node serves reads of its older "
-            + "data, and continues by itself when there is room. Add disk space."
+        Message = "The disk of {Folder} has {Free} free, which is too little for the next log entry. This node serves reads "
+            + "from stale data, and resumes automatically when space is available. Add disk space."
     )]
     private partial void LogStalled(string folder, string free);
 
-    [LoggerMessage(EventId = 458, Level = LogLevel.Information, Message = "The disk of {Folder} has room again: {Free} are free.")]
+    [LoggerMessage(EventId = 458, Level = LogLevel.Information, Message = "The disk of {Folder} has enough space again: {Free} free.")]
     private partial void LogRoomy(string folder, string free);
 
     /// <summary>A follower's room, from a report that is up to a quarter of a second old, and from its lag even older.</summary>

@@ -63,8 +63,8 @@ internal sealed partial class DiskProbe : IDisposable
     [LoggerMessage(
         EventId = 448,
         Level = LogLevel.Error,
-        Message = "The disk of {Folder} hangs: a file operation has not ended for {Seconds} s. This node is not ready, and continues by "
-            + "itself if the disk does. Check the disk and the kernel's log."
+        Message = "The disk of {Folder} hangs: a file operation has been blocked for {Seconds} s. This node is not ready, and resumes "
+            + "automatically if the disk recovers. Check the disk and the kernel log."
     )]
     private partial void LogHangs(string folder, int seconds);
 

@@ -16,8 +16,8 @@ internal sealed partial class InternalErrors(DatabaseSet databases, ILogger logg
     public static Failure Failure { get; } =
         new(
             FailureCode.Internal,
-            "A bug in DistDb has made this statement fail. It was rolled back, with its transaction. Do not send it again unchanged; "
-                + "please report it with event 444 from the leader's log."
+            "A bug in DistDb caused this statement to fail. The statement and its transaction were rolled back. Do not send it again "
+                + "unchanged; please report it with event 444 from the leader's log."
         );
 
     /// <summary>

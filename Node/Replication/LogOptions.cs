@@ -37,8 +37,8 @@ internal sealed record LogOptions
             .Add(
                 "--log-tail",
                 SettingGroup.Advanced,
-                "The most log entries kept for nodes that were offline; a node that needs older ones copies the databases that "
-                    + "have changed.",
+                "Maximum number of log entries kept for nodes that were offline; a node that needs older entries "
+                    + "copies the databases that have changed.",
                 SettingValues.Count(1),
                 options => options.TailEntriesMax,
                 (options, value) => options with { TailEntriesMax = value }
@@ -46,7 +46,8 @@ internal sealed record LogOptions
             .Add(
                 "--log-tail-bytes",
                 SettingGroup.Advanced,
-                "The most bytes of those entries. Within both limits, the log keeps a tenth of the databases' size, and at least 16 MiB.",
+                "Maximum size in bytes of the log entries kept for nodes that were offline. Within both limits, the log keeps a tenth "
+                    + "of the databases' size, and at least 16 MiB.",
                 SettingValues.Bytes(1),
                 options => options.TailBytesMax,
                 (options, value) => options with { TailBytesMax = value }

@@ -83,8 +83,9 @@ internal sealed partial class LogRetention(
     [LoggerMessage(
         EventId = 436,
         Level = LogLevel.Warning,
-        Message = "The log has grown to {MiB} MiB. It keeps the entries that an absent voter lacks, because too few of the others have all "
-            + "databases. Start that voter. If it is lost, remove it, or restore or drop the databases that only it had."
+        Message = "The log has grown to {MiB} MiB. It keeps the entries that an unavailable voter still needs, "
+            + "because too few of the other voters have all databases. Start that voter. If it is lost, "
+            + "remove it, or restore or drop the databases that only it had."
     )]
     private partial void LogGrows(long miB);
 }

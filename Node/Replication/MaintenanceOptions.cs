@@ -45,7 +45,8 @@ internal sealed record MaintenanceOptions
             .Add(
                 "--verify-every",
                 SettingGroup.Replication,
-                "Interval for comparing the changed databases of all nodes, such as 1h or 30m; 0 to disable it, also after a start.",
+                "Interval for comparing the changed databases of all nodes, such as 1h or 30m; 0 disables all automatic comparisons, "
+                    + "including the one after startup.",
                 SettingValues.Interval(TimeSpan.FromSeconds(1)),
                 options => options.VerifyInterval,
                 (options, value) => options with { VerifyInterval = value }
@@ -62,8 +63,8 @@ internal sealed record MaintenanceOptions
             .Add(
                 "--analyze-every",
                 SettingGroup.Replication,
-                "Interval for updating the statistics of tables that have grown or shrunk much, as PRAGMA optimize does; 0 to "
-                    + "disable it.",
+                "Interval for updating the statistics of tables that have grown or shrunk significantly, as PRAGMA optimize "
+                    + "does; 0 to disable it.",
                 SettingValues.Interval(TimeSpan.FromSeconds(1)),
                 options => options.AnalyzeInterval,
                 (options, value) => options with { AnalyzeInterval = value }
@@ -80,7 +81,7 @@ internal sealed record MaintenanceOptions
             .Add(
                 "--postpone-upgrade",
                 SettingGroup.Replication,
-                "Keep the cluster compatible with the previous release while this node has the option, so that you can downgrade.",
+                "Keep the cluster compatible with the previous release while this node runs with this option, so that you can downgrade.",
                 SettingValues.Switch,
                 options => options.PostponesUpgrade,
                 (options, value) => options with { PostponesUpgrade = value }

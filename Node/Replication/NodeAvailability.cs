@@ -76,7 +76,7 @@ internal sealed class NodeAvailability(
 
         var cause = health.Of(name) switch
         {
-            { CanRead: true, Mark: not null } => $"This node's copy of {data} differs from the leader's, and waits for a comparison.",
+            { CanRead: true, Mark: not null } => $"This node's copy of {data} differs from the leader's, and is waiting to be compared.",
             { State: ContentState.Outdated or ContentState.Stopped, Reason: var reason } => reason,
             _ => $"This node's copy of {data} is being replaced with a copy from another node.",
         };

@@ -146,7 +146,7 @@ internal sealed class OfflineService
             : new WriteResult.NotDone(
                 new(
                     FailureCode.OutcomeUnknown,
-                    "The write is committed, but this node stops. Send it again with the same id for its result."
+                    "The write is committed, but this node is stopping. Send it again with the same id to get its result."
                 )
             );
     }

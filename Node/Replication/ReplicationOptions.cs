@@ -68,7 +68,7 @@ internal sealed record ReplicationOptions
             .Add(
                 "--max-timeout",
                 SettingGroup.Limits,
-                "Longest time limit that a request with the role schema or admin may ask for.",
+                "Maximum time limit that a request with the role schema or admin can set.",
                 SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
                 options => options.RequestTimeoutMax,
                 (options, value) => options with { RequestTimeoutMax = value }

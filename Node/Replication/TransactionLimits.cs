@@ -66,7 +66,7 @@ internal sealed record TransactionLimits
             .Add(
                 "--transaction-idle",
                 SettingGroup.Replication,
-                "Roll back a transaction that others wait for if its client is idle for this long.",
+                "Roll back a transaction that blocks other clients if its own client is idle for this long.",
                 SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
                 options => options.Idle,
                 (options, value) => options with { Idle = value }
@@ -74,7 +74,7 @@ internal sealed record TransactionLimits
             .Add(
                 "--transaction-timeout",
                 SettingGroup.Replication,
-                "Roll back a transaction that others wait for at this age, unless its client shows that it is alive.",
+                "Roll back a transaction that blocks other clients after this long, unless its client sends keep-alives.",
                 SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
                 options => options.Timeout,
                 (options, value) => options with { Timeout = value }
@@ -82,7 +82,7 @@ internal sealed record TransactionLimits
             .Add(
                 "--transaction-lifetime",
                 SettingGroup.Replication,
-                "Roll back a transaction at this age even if its client is alive, or no other client waits for it.",
+                "Roll back any transaction after this long, even if its client is alive or it blocks no other client.",
                 SettingValues.Duration(TimeSpan.FromMilliseconds(1), TimeSpan.FromDays(1)),
                 options => options.Lifetime,
                 (options, value) => options with { Lifetime = value }
@@ -90,7 +90,7 @@ internal sealed record TransactionLimits
             .Add(
                 "--lock-silence",
                 SettingGroup.Replication,
-                "Take the write lock from a node that does not respond for this long while other writers wait.",
+                "Revoke the write lock of a node that does not respond for this long while other writers wait.",
                 SettingValues.Duration(TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(1)),
                 options => options.LockSilence,
                 (options, value) => options with { LockSilence = value }
@@ -98,7 +98,8 @@ internal sealed record TransactionLimits
             .Add(
                 "--group-commit",
                 SettingGroup.Replication,
-                "For this long, pass the write lock among this node's transactions, and then commit them together; 0ms to disable it.",
+                "Group commit window: this node's transactions take turns with the write lock for this long, and "
+                    + "then commit together; 0ms to disable it.",
                 SettingValues.Duration(TimeSpan.Zero, TimeSpan.FromMilliseconds(200)),
                 options => options.GroupCommit,
                 (options, value) => options with { GroupCommit = value }

@@ -68,7 +68,7 @@ internal sealed record WriteOptions
             .Add(
                 "--max-pending",
                 SettingGroup.Advanced,
-                "Maximum number of pending writes; others are rejected as \"overloaded\".",
+                "Maximum number of pending writes; further writes are rejected as \"overloaded\".",
                 SettingValues.Count(1, 100_000_000),
                 options => options.PendingWritesMax,
                 (options, value) => options with { PendingWritesMax = value }

@@ -40,8 +40,8 @@ internal sealed class NodeLock : IDisposable
         catch (IOException e) when (_inUse.Contains(e.HResult))
         {
             throw new NodeLockedException(
-                $"The data folder {folder} is in use by another distdb process. Nothing was changed; stop that "
-                    + "process first, or choose another folder with --data.",
+                $"The data directory {folder} is in use by another distdb process. Nothing was changed; stop that process first, or "
+                    + "choose another directory with --data.",
                 e
             );
         }

@@ -140,8 +140,8 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new RaftStorageException(
-                $"The Raft log {path} cannot be opened: {e.Message.TrimEnd('.')}. Nothing was changed. Check the folder's "
-                    + "permissions and the disk, then start the node again.",
+                $"The Raft log {path} cannot be opened: {e.Message.TrimEnd('.')}. Nothing was changed. Check the directory's permissions "
+                    + "and the disk, then start the node again.",
                 e
             );
         }
@@ -462,7 +462,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
         {
             throw new RaftStorageException(
                 $"The Raft log {_path} belongs to node {state.Node}, not to node {node}. Nothing was changed; start this "
-                    + "node with its own data folder."
+                    + "node with its own data directory."
             );
         }
     }
@@ -571,7 +571,7 @@ internal sealed class RaftStorage : ILogStore, IDisposable
 
     private RaftStorageException WriteFailed(Exception e) =>
         new(
-            $"Writing the Raft log {_path} failed: {e.Message.TrimEnd('.')}. Acknowledged writes are kept. Free space or replace "
+            $"Writing the Raft log {_path} failed: {e.Message.TrimEnd('.')}. Acknowledged writes are kept. Free disk space or replace "
                 + "the disk, then start the node again.",
             e
         );

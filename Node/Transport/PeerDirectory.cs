@@ -430,8 +430,8 @@ internal sealed partial class PeerDirectory(PeerTransportOptions options, ILogge
     [LoggerMessage(
         EventId = 305,
         Level = LogLevel.Warning,
-        Message = "Node {Node} connected from {Address} with {Which} log while it was still connected from {OldAddress}. If "
-            + "two processes run as node {Node}, because of a copied folder or a wrong id, stop one of them."
+        Message = "Node {Node} connected from {Address} with {Which} log while it was still connected from {OldAddress}. If two "
+            + "processes run as node {Node}, because of a copied directory or a wrong id, stop one of them."
     )]
     private partial void LogDuplicateNode(int node, string address, string which, string oldAddress);
 }

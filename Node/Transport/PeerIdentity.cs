@@ -104,7 +104,7 @@ internal sealed record PeerIdentity
         if (other.Node == self.Node)
         {
             return other.LogId == self.LogId
-                ? $"the peer is this node ({self.Node}) itself, or uses a copy of its data folder; check the addresses"
+                ? $"the peer is this node ({self.Node}) itself, or uses a copy of its data directory; check the addresses"
                 : $"the peer also has the id {other.Node}; each node needs a unique id";
         }
 
@@ -131,9 +131,9 @@ internal sealed record PeerIdentity
             return $"node {other.Node} belongs to another cluster ({other.ClusterId}; this node's cluster is {self.ClusterId}); "
                 + (self, other) switch
                 {
-                    ({ IsJoining: true }, _) => "to join that cluster, start this node with an empty data folder",
-                    (_, { IsJoining: true }) => $"to join this cluster, start node {other.Node} with an empty data folder",
-                    _ => "check the peers' addresses and data folders",
+                    ({ IsJoining: true }, _) => "to join that cluster, start this node with an empty data directory",
+                    (_, { IsJoining: true }) => $"to join this cluster, start node {other.Node} with an empty data directory",
+                    _ => "check the peers' addresses and data directories",
                 };
         }
 

@@ -35,17 +35,20 @@ internal static class ChangesTool
         };
         var from = new Option<string?>("--from")
         {
-            Description = "Continue from the event_id of the last line that you have processed, or from the index of a read [default: now]",
+            Description = "Resume from the event_id of the last line that you processed, or from the log index of a query [default: now]",
             HelpName = "position",
         };
-        var purge = new Option<bool>("--purge") { Description = "Delete all stored changes of the database instead; needs the role admin" };
+        var purge = new Option<bool>("--purge")
+        {
+            Description = "Delete all stored changes of the database instead; requires the admin role",
+        };
         var connection = new ConnectionOptions();
         var command = new Command(
             "changes",
             """
             Print committed changes of a database as JSON lines, until Ctrl-C
 
-            After --from, the first lines can repeat changes of the same transaction, but none is missing.
+            After --from, the first lines can repeat changes of the same transaction, but no change is skipped.
             Exits with 1 if the next changes are no longer available, or if the database was dropped or replaced.
 
             Examples:
@@ -159,7 +162,7 @@ internal static class ChangesTool
                     break;
                 case "disconnected":
                     await streams.Error.WriteLineAsync(
-                        $"distdb: node {root.GetProperty("node")} reaches no majority; its changes are delayed until it does."
+                        $"distdb: node {root.GetProperty("node")} cannot reach a majority; changes are delayed until it can."
                     );
                     break;
                 case "connected":

@@ -26,7 +26,7 @@ internal static class CompactTool
             """
             Release unused disk space on all nodes
 
-            This runs VACUUM, which rewrites all tables. Other writes wait meanwhile.
+            This runs VACUUM, which rewrites all tables. Other writes wait until it finishes.
 
             Example:
               distdb compact main

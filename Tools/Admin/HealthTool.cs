@@ -15,7 +15,8 @@ internal static class HealthTool
             """
             Check whether one node is ready
 
-            Checks the first address in --url, or else the base port. Exits with 1 if the node is not ready. Only the reason needs a token.
+            Checks the first address in --url, or else the base port. Exits with 1 if the node is not ready.
+            A token is required only to see why the node is not ready.
 
             Example:
               distdb health --url http://127.0.0.1:8081

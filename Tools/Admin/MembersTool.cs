@@ -19,7 +19,7 @@ internal static class MembersTool
             """
             List, remove and move the nodes of the cluster
 
-            The list exits with 1 if a node cannot be reached.
+            When listing the nodes, exits with 1 if a node cannot be reached.
 
             Examples:
               distdb members --csv

@@ -14,24 +14,32 @@ internal static class OutboxTool
         var retry = new Option<string>("--retry") { Description = "Submit this conflict again", HelpName = "id" };
         var retryAll = new Option<bool>("--retry-all")
         {
-            Description = "The same for all conflicts of a database, and the writes behind them",
+            Description = "Retry all conflicts of a database, and the writes that they block",
         };
         var acceptsKeys = new Option<bool>("--accept-keys")
         {
-            Description = "Let them get other keys, values or fewer rows than their clients were told. Later writes keep the old keys",
+            Description =
+                "Allow retried writes to produce different keys or values, or change fewer rows, than was reported to their clients. "
+                + "Later writes still use the old keys",
         };
         var acceptsSchema = new Option<bool>("--accept-schema")
         {
-            Description = "Let them run although their tables have changed. Check first what they mean now",
+            Description = "Retry writes even if the schema of their tables has changed. Check first that the statements are still correct",
         };
         var takesOver = new Option<bool>("--take-over")
         {
-            Description = "Also commit writes of revoked or expired tokens, with your token, and writes to an earlier database",
+            Description =
+                "Use your token to commit writes whose token was revoked or has expired, and writes to an earlier "
+                + "database with the same name",
         };
-        var discard = new Option<string>("--discard") { Description = "Delete this conflict, or this write behind one", HelpName = "id" };
+        var discard = new Option<string>("--discard")
+        {
+            Description = "Discard this conflict, or this write that a conflict blocks",
+            HelpName = "id",
+        };
         var discardAll = new Option<bool>("--discard-all")
         {
-            Description = "Delete all conflicts of a database, and the writes they block",
+            Description = "Discard all conflicts of a database, and the writes that they block",
         };
         var database = new Option<string>("--database")
         {
@@ -71,7 +79,8 @@ internal static class OutboxTool
             )
             {
                 result.AddError(
-                    "Use only one of --retry, --retry-all, --discard and --discard-all; --accept-* and --take-over need a retry."
+                    "Use only one of --retry, --retry-all, --discard and --discard-all; --accept-* and --take-over "
+                        + "require --retry or --retry-all."
                 );
             }
 
@@ -104,7 +113,7 @@ internal static class OutboxTool
                 await client.SendAsync(node, HttpMethod.Post, $"/outbox/{(isRetry ? "retry" : "discard")}?{parameters}", cancellation);
                 await (settings.Json || settings.Csv ? TextWriter.Null : output).WriteLineAsync(
                     !isRetry ? "Discarded."
-                    : parsed.GetValue(acceptsKeys) ? "Retrying with any keys. Check the rows that refer to the old ones."
+                    : parsed.GetValue(acceptsKeys) ? "Retrying, and accepting different keys. Check the rows that refer to the old keys."
                     : "Retrying. A write that fails is listed as a conflict again."
                 );
                 return ExitCode.Success;

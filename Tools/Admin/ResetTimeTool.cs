@@ -13,7 +13,7 @@ internal static class ResetTimeTool
         var command = new Command(
             "reset-time",
             """
-            Set the cluster's time back, after most clocks were ahead
+            Reset the cluster's time after a majority of the clocks ran ahead
 
             Correct the clocks first. Timestamps that are stored in your tables do not change.
 

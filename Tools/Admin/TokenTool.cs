@@ -22,7 +22,7 @@ internal static class TokenTool
     {
         var secretFile = new Option<string>("--cluster-secret-file")
         {
-            Description = "File with the cluster secret: creates another admin token if all existing ones are lost",
+            Description = "File with the cluster secret, to create a new admin token if all existing admin tokens are lost",
             HelpName = "file",
         };
         var connection = new ConnectionOptions();
@@ -245,7 +245,7 @@ internal static class TokenTool
         table.Write(output, isCsv);
         foreach (var node in answer.Missing)
         {
-            Console.Error.WriteLine($"Warning: uses on node {node.Node} are not included. {node.Detail}");
+            Console.Error.WriteLine($"Warning: token usage on node {node.Node} is not included. {node.Detail}");
         }
     }
 

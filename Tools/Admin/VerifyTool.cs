@@ -18,11 +18,11 @@ internal static class VerifyTool
     {
         var repair = new Option<bool>("--repair")
         {
-            Description = "Repair nodes that differ from the majority or have damaged files, with data from another node",
+            Description = "Repair nodes that differ from the majority or have damaged files, by copying data from another node",
         };
         var keep = new Option<int?>("--keep")
         {
-            Description = "Make this node's content of --database the right one. Nodes with other content move theirs to quarantine",
+            Description = "Keep this node's copy of --database. Nodes whose copy differs move it to quarantine",
             HelpName = "node",
         };
         var database = new Option<string?>("--database") { Description = "The database for --keep", HelpName = "name" };
@@ -49,7 +49,7 @@ internal static class VerifyTool
         {
             if (result.GetResult(keep) is null != result.GetResult(database) is null)
             {
-                result.AddError("--keep and --database need each other, as in --keep 1 --database shop.");
+                result.AddError("--keep and --database must be used together, as in --keep 1 --database shop.");
             }
         });
         connection.AddTo(command);
@@ -77,7 +77,8 @@ internal static class VerifyTool
                         ToolConsole.Create(output),
                         answer,
                         isKept
-                            ? $"Node {parsed.GetValue(keep)} keeps its data. The other nodes copy it, also those that are down now."
+                            ? $"Node {parsed.GetValue(keep)} keeps its data. The other nodes will copy it, including "
+                                + "those that are currently down."
                             : Verdict(answer)
                     );
                 }
@@ -160,7 +161,8 @@ internal static class VerifyTool
             "equal" when !isDamaged => $"All {answer.Nodes.Count} replicas are identical at entry {answer.Index} ({answer.DurationMs} ms).",
             "equal" => $"The replicas are identical at entry {answer.Index}, but some files are damaged. {next}",
             "incomplete" =>
-                $"No differences were found up to entry {answer.Index}, but not all nodes could be compared. Verify again when they can.",
+                $"No differences were found up to entry {answer.Index}, but not all nodes could be compared. Run the command again when "
+                    + "all nodes are available.",
             "differs" => $"The replicas differ at entry {answer.Index}. {next}",
             _ => $"The replicas differ at entry {answer.Index}, and there is no majority, so nothing was changed. "
                 + "Check the files, and then choose the node whose data to keep with --keep and --database.",

@@ -26,13 +26,13 @@ internal static class BackupTool
         };
         var to = new Option<string?>("--to")
         {
-            Description = "The file to write, a folder to write it to, or - for standard output",
+            Description = "The file to write, a directory to write it to, or - for standard output",
             HelpName = "file",
         };
         var force = new Option<bool>("--force") { Description = "Overwrite an existing file" };
         var consistency = new Option<string>("--consistency")
         {
-            Description = "strong: all acknowledged writes; local: what the node has, also without a majority",
+            Description = "strong: include all acknowledged writes; local: use the node's own data, which works without a majority",
             DefaultValueFactory = _ => "strong",
         };
         consistency.AcceptOnlyFromAmong("local", "leased", "strong");
@@ -42,9 +42,9 @@ internal static class BackupTool
         var command = new Command(
             "backup",
             """
-            Save a database, or all, to a file while the cluster is in use
+            Back up one database or all databases to a file while the cluster is running
 
-            With --check, it verifies stored backups instead. That needs no running cluster.
+            With --check, it verifies stored backups instead. This does not require a running cluster.
 
             Examples:
               distdb backup main --to main.db
@@ -76,7 +76,7 @@ internal static class BackupTool
                     if (name is not null || parsed.GetValue(to) is not null)
                     {
                         throw new ToolException(
-                            "--check takes neither a database nor --to. Name the backups with --from.",
+                            "--check cannot be combined with a database or --to. Specify the backups with --from.",
                             ExitCode.WrongUsage
                         );
                     }
@@ -178,7 +178,8 @@ internal static class BackupTool
         catch (NodeFailure e) when (e.Code is ErrorCodes.NotReady or ErrorCodes.NoQuorum && consistency != "local")
         {
             throw new ToolException(
-                $"{ApiAdvice.ForTools(e)} If no majority can be started, 'distdb backup --consistency local' saves what one node has.",
+                $"{ApiAdvice.ForTools(e)} If you cannot start a majority of the nodes, 'distdb backup --consistency "
+                    + "local' saves the data of one node.",
                 ExitCode.Failure
             );
         }
@@ -186,8 +187,8 @@ internal static class BackupTool
 
     private static ToolException Incomplete(string gaps) =>
         new(
-            $"The backup lacks {gaps}, of which the node has no good copy. It contains all other databases. Keep your older backups, and "
-                + "try another node (--url) or run 'distdb doctor'.",
+            $"The backup does not contain {gaps}, because the node has no intact copy. It contains all other databases. Keep your older "
+                + "backups, and try another node (--url) or run 'distdb doctor'.",
             ExitCode.Failure
         );
 
@@ -206,8 +207,8 @@ internal static class BackupTool
         )
         {
             await error.WriteLineAsync(
-                "Warning: this backup is not encrypted, although the cluster encrypts its own. To encrypt it, run distdb backup with "
-                    + "--backup-key-file."
+                "Warning: this backup is not encrypted, although the cluster encrypts its scheduled backups. To encrypt it, run distdb "
+                    + "backup with --backup-key-file."
             );
         }
     }

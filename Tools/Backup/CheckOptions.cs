@@ -22,14 +22,14 @@ internal sealed class CheckOptions
 
     private readonly Option<string?> _from = new("--from")
     {
-        Description = "With --check: one backup, or a folder or bucket (s3://bucket/prefix) for all backups in it",
+        Description = "With --check: a single backup, or a directory or bucket (s3://bucket/prefix) to verify all backups in it",
         HelpName = "file",
     };
 
     private readonly Option<string[]> _archives = new("--archive")
     {
-        Description = "With --check: the folder or bucket given to a node's --archive option; may be repeated",
-        HelpName = "folder",
+        Description = "With --check: the directory or bucket given to a node's --archive option; may be repeated",
+        HelpName = "directory",
     };
 
     private readonly TimelineOption _timeline = new("With --check: verify only this timeline [default: all]");
@@ -61,7 +61,7 @@ internal sealed class CheckOptions
     {
         var from = parsed.GetValue(_from)
             ?? throw new ToolException(
-                "--check requires --from with a backup, or with the folder given to --backup-to.",
+                "--check requires --from with a backup, or with the directory given to --backup-to.",
                 ExitCode.WrongUsage
             );
         var (archives, timeline, console) = (parsed.GetValue(_archives)!, _timeline.Read(parsed), parsed.InvocationConfiguration);
@@ -140,7 +140,7 @@ internal sealed class CheckOptions
 
         if (report.Replayed is { } replayed)
         {
-            yield return $"A trial restore has brought back {Count(replayed.DatabaseCount, "database")}, up to entry {replayed.Index}.";
+            yield return $"A test restore recovered {Count(replayed.DatabaseCount, "database")}, up to entry {replayed.Index}.";
         }
 
         foreach (var problem in report.Problems)

@@ -127,7 +127,7 @@ internal sealed class CsvImport(ClusterConnection cluster, string database, stri
             }
             catch (DistDbException search)
             {
-                e.Advice = $"The row's line could not be found ({search.Code}).";
+                e.Advice = $"The line number of the row could not be determined ({search.Code}).";
             }
 
             throw;

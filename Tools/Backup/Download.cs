@@ -66,7 +66,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
             {
                 throw new ToolException(
                     $"The backup is damaged: {problem}. It was deleted. Get it from another node (--url), and check "
-                        + "this one with 'distdb verify'.",
+                        + "this node with 'distdb verify'.",
                     ExitCode.Failure
                 );
             }
@@ -129,7 +129,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
         }
 
         return DigestOf(response) is { } wanted && !hash.GetHashAndReset().AsSpan().SequenceEqual(wanted)
-            ? throw new IOException("the data was damaged in transit: its digest differs")
+            ? throw new IOException("the data was damaged in transit: its digest does not match")
             : bytes;
     }
 
@@ -158,7 +158,7 @@ internal sealed class Download(string target, bool mayOverwrite, bool isArchive,
     }
 
     private static ToolException NotSaved(IOException e) =>
-        new($"The backup was not saved: {e.Message} Check the disk, or choose another one.", ExitCode.Failure);
+        new($"The backup was not saved: {e.Message} Check the disk, or save the backup to another disk.", ExitCode.Failure);
 
     /// <summary>Writes and syncs the encrypted file, and returns its size.</summary>
     private static async Task<long> EncryptAsync(string plain, string path, BackupKeys keys, CancellationToken cancellation)

@@ -11,8 +11,8 @@ internal sealed class ExtensionsOption : Option<string?>
     public ExtensionsOption(string condition)
         : base("--extensions")
     {
-        Description = $"{condition}: the folder given to the nodes' --extensions option";
-        HelpName = "folder";
+        Description = $"{condition}: the directory given to the nodes' --extensions option";
+        HelpName = "directory";
     }
 
     /// <exception cref="ToolException">The extensions cannot be loaded.</exception>

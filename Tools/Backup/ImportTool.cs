@@ -16,7 +16,7 @@ internal static class ImportTool
         var database = new Argument<string>("database") { Description = "The database" };
         var file = new Argument<string>("file")
         {
-            Description = "A SQLite file or an SQL dump, which become the database; or a CSV file with a header line",
+            Description = "A SQLite file or an SQL dump to import as the whole database, or a CSV file with a header line",
         };
         var table = new Option<string?>("--table")
         {
@@ -80,7 +80,7 @@ internal static class ImportTool
                     if (!content.CanSeek)
                     {
                         throw new ToolException(
-                            $"{path} is a pipe, which cannot be read twice. Save it in a file first.",
+                            $"{path} is a pipe, which cannot be read twice. Save the data to a file first.",
                             ExitCode.WrongUsage
                         );
                     }
@@ -167,7 +167,7 @@ internal static class ImportTool
         )
         {
             throw new ToolException(
-                $"{path} has no table, so it may be incomplete. Nothing was imported; for an empty database, use CREATE DATABASE.",
+                $"{path} contains no tables, so it may be incomplete. Nothing was imported; for an empty database, use CREATE DATABASE.",
                 ExitCode.Failure
             );
         }

@@ -61,10 +61,10 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
             : !here.Exists
                 ? $"The move of \"{Name}\" is complete, and this cluster no longer has its file; use --forget, and restore a backup"
             : await IsAtTargetAsync(here, cancellation)
-                ? $"The target still has \"{Name}\", or has moved it on; finish the move as docs/tools.md describes"
+                ? $"The target still has \"{Name}\", or has moved it to another cluster; finish the move as docs/tools.md describes"
             : !isConfirmed
-                ? $"If the cluster at {here.Address} ever serves \"{Name}\" again, both accept writes, and the writes that it has accepted "
-                    + "are not here. If its copy is gone for ever, add --force"
+                ? $"If the cluster at {here.Address} ever serves \"{Name}\" again, both clusters will accept writes. Writes that it has "
+                    + "already accepted are missing here. If its copy is permanently lost, add --force"
             : null;
         if (obstacle is not null)
         {
@@ -96,8 +96,8 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
         allowsDowngrade || !settings.Urls.Any(node => NodeAddress.IsDowngrade(source.Address, node))
             ? MoveSide.OpenAsync(Name, settings, cancellation)
             : throw new ToolException(
-                "The source has https, but the target has http, so its token and the database would not be encrypted. Nothing was sent "
-                    + "there; use https, or add --allow-downgrade.",
+                "The source uses https, but the target uses http, so the target's token and the database would not be encrypted. "
+                    + "Nothing was sent to the target; use https, or add --allow-downgrade.",
                 ExitCode.WrongUsage
             );
 
@@ -203,7 +203,7 @@ internal sealed class Move(MoveSide source, ConnectionSettings to, bool allowsDo
     /// <summary>The error for a committed move whose target is not the cluster that this run has reached.</summary>
     private ToolException NotTheTarget(MoveAnswer here, MoveAnswer there) =>
         new(
-            $"The database \"{Name}\" has already moved to {here.Address}, but the cluster in --to is another one than its target. "
+            $"The database \"{Name}\" has already moved to {here.Address}, but the cluster in --to is not the target of that move. "
                 + "Nothing was changed."
                 + (here.Exists, there.Exists) switch
                 {

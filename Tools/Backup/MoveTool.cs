@@ -14,17 +14,20 @@ internal static class MoveTool
     {
         var database = new Argument<string>("database") { Description = "The database to move" };
         var to = Addresses("--to", "Address of a node of the target, or several separated by commas");
-        var address = Addresses("--address", "The target's nodes as clients reach them, separated by commas [default: --to]");
+        var address = Addresses("--address", "Addresses at which clients reach the target's nodes, separated by commas [default: --to]");
         var tokenFile = new Option<string?>("--to-token-file")
         {
             Description = $"File with an admin token of the target [or the token itself in {TokenVariable}]",
             HelpName = "file",
         };
         var ca = new Option<string?>("--to-ca") { Description = "PEM file with the target's CAs [default: --ca]", HelpName = "file" };
-        var downgrade = new Option<bool>("--allow-downgrade") { Description = "Accept a target with http although the source has https" };
+        var downgrade = new Option<bool>("--allow-downgrade")
+        {
+            Description = "Allow a target that uses http even though the source uses https",
+        };
         var cancel = new Option<bool>("--cancel")
         {
-            Description = "Undo an interrupted move instead of repeating it. One that is already committed is completed",
+            Description = "Undo an interrupted move instead of repeating it. A move that is already committed is completed instead",
         };
         var forget = new Option<bool>("--forget")
         {
@@ -34,14 +37,14 @@ internal static class MoveTool
         {
             Description = "Serve the database here again, because the target was lost before a committed move was completed",
         };
-        var force = new Option<bool>("--force") { Description = "With --take-back, confirm that the target's copy is gone for ever" };
+        var force = new Option<bool>("--force") { Description = "With --take-back, confirm that the target's copy is permanently lost" };
         var connection = new ConnectionOptions();
         var command = new Command(
             "move",
             """
             Move a database to another cluster
 
-            Its writes wait during the copy. If the command is interrupted, they wait until you run it again.
+            Writes to the database wait while it is copied. If the command is interrupted, they wait until you run it again.
 
             Example:
               distdb move shop_7 --url http://10.0.0.1:8080 --to http://10.0.1.1:8080,http://10.0.1.2:8080
@@ -80,7 +83,7 @@ internal static class MoveTool
                 )
                 {
                     throw new ToolException(
-                        "Use either --to, with or without --cancel, or --forget, or --take-back with or without --to and --force.",
+                        "Use one of these forms: --to [--cancel], --forget, or --take-back [--to] [--force].",
                         ExitCode.WrongUsage
                     );
                 }
@@ -104,7 +107,7 @@ internal static class MoveTool
                     settings.Json ? ToolJson.Write(state, ApiJsonContext.Default.MoveAnswer)
                     : state.State == MoveAnswer.Moved ? $"{state.Database} has moved to {state.Address}."
                     : state.Exists ? $"{state.Database} stays in this cluster."
-                    : $"This cluster has neither {state.Database} nor an address for it."
+                    : $"This cluster has neither {state.Database} nor a forwarding address for it."
                 );
                 return ExitCode.Success;
             }

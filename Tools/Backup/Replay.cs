@@ -116,8 +116,8 @@ internal sealed class Replay(
         if (end is not null && report.Point.TimelineId == end.TimelineId && report.Point.Index > end.Index)
         {
             await console.Error.WriteLineAsync(
-                "Warning: The result has later entries than the cluster had when the restore began. If its nodes run on old copies of "
-                    + "their directories, these are the writes of the original."
+                "Warning: The restored data includes log entries that the cluster did not have when the restore began. If the nodes "
+                    + "were started from old copies of their data directories, these are writes of the original cluster."
             );
         }
 

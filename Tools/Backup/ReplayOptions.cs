@@ -10,8 +10,8 @@ internal sealed class ReplayOptions
 {
     private readonly Option<string[]> _archives = new("--archive")
     {
-        Description = "With --at: the folder or bucket given to a node's --archive option; may be repeated",
-        HelpName = "folder",
+        Description = "With --at: the directory or bucket given to a node's --archive option; may be repeated",
+        HelpName = "directory",
     };
 
     private readonly Option<string?> _at = new("--at")
@@ -35,7 +35,10 @@ internal sealed class ReplayOptions
     public string? ReadPoint(ParseResult parsed) =>
         parsed.GetValue(_archives) is []
             ? parsed.GetValue(_at)
-            : throw new ToolException("--archive requires --from; without both, the master uses its own.", ExitCode.WrongUsage);
+            : throw new ToolException(
+                "--archive requires --from. If you omit both, the master uses its own backups and archive.",
+                ExitCode.WrongUsage
+            );
 
     /// <summary>Returns null if the backup is to be restored unchanged.</summary>
     /// <exception cref="ToolException">One option is missing, or the target point is invalid.</exception>
@@ -52,7 +55,7 @@ internal sealed class ReplayOptions
             throw new ToolException(
                 at is null
                     ? "--archive requires --at TIME, --at ENTRY or --at last."
-                    : "--at requires --archive with the folder given to a node's --archive option.",
+                    : "--at requires --archive with the directory given to a node's --archive option.",
                 ExitCode.WrongUsage
             );
         }

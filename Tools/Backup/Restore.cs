@@ -69,7 +69,7 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
             throw new ToolException(
                 target is null
                     ? "The target database is missing. Usage: distdb restore <database> --from FILE"
-                    : $"{from} has only one database; omit --source and --tokens.",
+                    : $"{from} contains only one database; omit --source and --tokens.",
                 ExitCode.WrongUsage
             );
         }
@@ -117,8 +117,8 @@ internal sealed class Restore(ConnectionSettings settings, InvocationConfigurati
         if (_failed.Count > 0)
         {
             throw new ToolException(
-                $"Restored {count - _failed.Count} of {count} databases. These are unchanged: {string.Join(", ", _failed)}. "
-                    + "Solve the problems above, and restore each by its name.",
+                $"Restored {count - _failed.Count} of {count} databases. These databases are unchanged: {string.Join(", ", _failed)}. "
+                    + "Fix the problems above, and then restore each of them by name.",
                 ExitCode.Failure
             );
         }

@@ -19,19 +19,20 @@ internal static class RestoreTool
         var from = new Option<string?>("--from")
         {
             Description =
-                "A file of 'distdb backup', any SQLite file, a folder or bucket (s3://bucket/prefix) for the newest backup in it, or - for "
-                + "standard input [default with --at: the master's --backup-to and --archive]",
+                "A file created by 'distdb backup', any SQLite file, a directory or bucket (s3://bucket/prefix) to use its newest "
+                + "backup, or - for standard input [default with --at: the master's --backup-to and --archive]",
             HelpName = "file",
         };
         var source = new Option<string?>("--source")
         {
-            Description = "The database in a backup of all databases, to restore it under another name [default: the target database]",
+            Description =
+                "The database to take from a backup of all databases, if you restore it under another name [default: the target database]",
             HelpName = "database",
         };
         var replace = new Option<bool>("--replace") { Description = "Overwrite the existing database" };
         var tokens = new Option<bool>("--tokens")
         {
-            Description = "Bring back the tokens that were only for this database, even if they were revoked later",
+            Description = "Also restore the tokens that were limited to this database, even if they were revoked later",
         };
         var timeline = new TimelineOption("The timeline to restore from, such as a staging cluster's [default: the cluster's own history]");
         var key = new BackupKeyOption("File with the keys for an encrypted backup or archive");
@@ -73,7 +74,10 @@ internal static class RestoreTool
                     var (name, at) = (parsed.GetValue(database), replays.ReadPoint(parsed));
                     if (name is null || at is null)
                     {
-                        throw new ToolException("Name a backup with --from, or a database and a point with --at.", ExitCode.WrongUsage);
+                        throw new ToolException(
+                            "Specify a backup with --from, or a database and a point in time with --at.",
+                            ExitCode.WrongUsage
+                        );
                     }
 
                     await new Upload(connection.Read(parsed), parsed.InvocationConfiguration, parsed.GetValue(replace)).SendAsync(

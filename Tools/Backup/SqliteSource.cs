@@ -101,7 +101,7 @@ internal static class SqliteSource
 
         if (!_suffixes.Select(suffix => FileStamp.Of(source + suffix)).SequenceEqual(before))
         {
-            throw new IOException("another program changed it during the copy, and must be stopped first");
+            throw new IOException("another program changed it during the copy; stop that program first");
         }
     }
 }

@@ -113,8 +113,9 @@ internal sealed class ClusterConnection : IDisposable
         new Uri(reported) is var node && !NodeAddress.IsDowngrade(Current, node)
             ? node
             : throw new ToolException(
-                $"This needs the node at {node.GetLeftPart(UriPartial.Authority)}, but the cluster was reached by https. Nothing was sent "
-                    + "there, because the token and the data would not be encrypted. Use an address that leads to that node.",
+                $"This command needs the node at {node.GetLeftPart(UriPartial.Authority)}, but the cluster was reached over https. "
+                    + "Nothing was sent there, because the token and the data would not be encrypted. Use an address that "
+                    + "leads to that node.",
                 ExitCode.Failure
             );
 

@@ -282,7 +282,9 @@ internal sealed record ConnectionSettings(
                 );
                 if (isFormed)
                 {
-                    waiting.ForEach(skipped => Notes.WriteLine($"distdb: Skipped {skipped.Authority}, which is in no cluster yet."));
+                    waiting.ForEach(skipped =>
+                        Notes.WriteLine($"distdb: Skipped {skipped.Authority}, which is not part of a cluster yet.")
+                    );
                     return node;
                 }
 

@@ -13,7 +13,7 @@ internal static class ClusterTool
     {
         var count = new Argument<int>("n")
         {
-            Description = $"Number of nodes besides the master, from 0 to {NodeLocation.NodeCountMax}",
+            Description = $"Number of nodes in addition to the master, from 0 to {NodeLocation.NodeCountMax}",
             CustomParser = result => IntegerOption.Parse(result, result.Tokens[0].Value, "<n>", 0, NodeLocation.NodeCountMax),
         };
         var words = new Argument<string[]>("command")
@@ -31,19 +31,19 @@ internal static class ClusterTool
         );
         var data = new Option<string>("--data")
         {
-            Description = "Folder for the nodes' data and logs, kept between runs",
-            HelpName = "folder",
+            Description = "Directory for the nodes' data and logs, kept between runs",
+            HelpName = "directory",
             DefaultValueFactory = _ => "data",
         };
-        var fresh = new Option<bool>("--fresh") { Description = "Delete the data of earlier runs in the data folder" };
-        var tls = new Option<bool>("--tls") { Description = "Use HTTPS, with a temporary CA and certificate in the data folder" };
+        var fresh = new Option<bool>("--fresh") { Description = "Delete the data of earlier runs in the data directory" };
+        var tls = new Option<bool>("--tls") { Description = "Use HTTPS, with a temporary CA and certificate in the data directory" };
         var command = new Command(
             "cluster",
             """
             Run a master and n nodes on this machine, until Ctrl-C
 
-            With a command, the cluster stops when the command ends, and returns its exit code. The command finds the cluster's address in
-            DISTDB_URL, and with --tls, the CA in DISTDB_CA. Variables such as DISTDB_TOKEN apply to all nodes.
+            If you give a command, distdb stops the cluster when the command ends and returns its exit code. The command receives
+            the cluster's address in DISTDB_URL and, with --tls, the CA in DISTDB_CA. Variables such as DISTDB_TOKEN apply to all nodes.
 
             Examples:
               distdb cluster 2
@@ -68,7 +68,7 @@ internal static class ClusterTool
                     throw WrongUsage($"--base-port {port} is too high for {nodeCount + 1} ports.");
                 }
 
-                var folder = parsed.GetValue(data) is { Length: > 0 } path ? path : throw WrongUsage("--data requires a folder.");
+                var folder = parsed.GetValue(data) is { Length: > 0 } path ? path : throw WrongUsage("--data requires a directory.");
                 var plan = new ClusterPlan(nodeCount, port, new(folder), parsed.GetValue(fresh), parsed.GetValue(tls), toRun);
                 return await RunAsync(new(plan, parsed.InvocationConfiguration.Output, parsed.InvocationConfiguration.Error), cancellation);
             },

@@ -122,7 +122,7 @@ internal sealed class LocalCluster(ClusterPlan plan, TextWriter output, TextWrit
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new ToolException(
-                $"The folder {plan.Folder.Root} cannot be used ({e.Message.TrimEnd('.')}); use another --data folder.",
+                $"The directory {plan.Folder.Root} cannot be used ({e.Message.TrimEnd('.')}); use another --data directory.",
                 ExitCode.Failure
             );
         }

@@ -48,7 +48,7 @@ internal static class Baseline
                 return lacking is null && applied[^1].Number >= number
                     ? null
                     : Invariant(
-                        $"The number {lacking?.Number ?? number} was not applied. First migrate this database with the earlier folder."
+                        $"Migration {lacking?.Number ?? number} was not applied. First migrate this database with the earlier files."
                     );
             }
 

@@ -97,7 +97,7 @@ internal sealed class CheckedExecution(DistDbConnection connection, DatabaseAnsw
 
         if (guards.HasFlag(ForeignKeyGuards.NoReplacement) && await _keys.FindReplacedAsync(statement, cancellation) is { } kept)
         {
-            throw Refuse($"{step.Place}: This may replace the parents of rows of \"{kept}\".");
+            throw Refuse($"{step.Place}: This statement may replace the parent rows of \"{kept}\".");
         }
 
         _unsent.Add(step);
@@ -183,9 +183,10 @@ internal sealed class CheckedExecution(DistDbConnection connection, DatabaseAnsw
                 (_, not null, _) => $"{reason} {advice}",
                 (_, _, Enforcement.OffInFile) => $"{reason} Foreign keys are off until the end of this file, so its statements do not "
                     + "cascade. Move those that must cascade into a new file, whose first statement is PRAGMA foreign_keys = ON.",
-                (_, _, Enforcement.OffInRehearsal) => $"{reason} The rehearsal has no foreign keys after "
-                    + $"{_firstWithoutKeys!.Record.Name}. If this file relies on ON DELETE, ON UPDATE or deferred keys, first migrate with "
-                    + "a copy of the folder that has only the earlier files, and check again.",
+                (_, _, Enforcement.OffInRehearsal) =>
+                    $"{reason} The check runs without foreign keys after {_firstWithoutKeys!.Record.Name}. If this file relies on ON "
+                        + "DELETE, ON UPDATE or deferred keys, first migrate with a copy of the directory that contains only the "
+                        + "earlier files, and check again.",
                 _ => reason,
             }
         );

@@ -74,8 +74,8 @@ internal sealed record ForeignHistory(string Table, IReadOnlyList<long>? Applied
                 )
                 {
                     throw new InvalidDataException(
-                        $"The table {table} marks its last migration as dirty, so that may be partly applied. Complete or undo it, correct "
-                            + "the table, and then use --baseline."
+                        $"The table {table} marks its last migration as dirty, so that migration may be partly applied. Complete or undo "
+                            + "it, correct the table, and then use --baseline."
                     );
                 }
 

@@ -182,7 +182,9 @@ internal sealed class ForeignKeyCheck(DistDbConnection connection)
             }
             catch (DistDbException e) when (IsMismatch(e))
             {
-                e.Advice = "The file cannot be checked for orphans. Create a unique index on the parent's columns together with that key.";
+                e.Advice =
+                    "The file cannot be checked for orphaned rows. Create a unique index on the parent columns "
+                    + "together with the foreign key.";
                 throw;
             }
         }

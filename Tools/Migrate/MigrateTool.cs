@@ -15,20 +15,21 @@ internal static class MigrateTool
     /// <summary>Creates the command.</summary>
     public static Command Create()
     {
-        var folder = new Argument<string>("folder") { Description = "Folder with numbered SQL files, such as 0001_users.sql" };
+        var folder = new Argument<string>("directory") { Description = "Directory with numbered SQL files, such as 0001_users.sql" };
         var pattern = MatchingDatabases.CreateOption("Migrate");
         pattern.Required = true;
         var check = new Option<bool>("--check")
         {
-            Description = "Rehearse the pending files, and list failures and tables that would lose rows",
+            Description = "Test the pending files without applying them, and list failures and tables that would lose rows",
         };
         var status = new Option<bool>("--status") { Description = "Group the databases by version, and show schemas that differ" };
         var baseline = new Option<long?>("--baseline")
         {
-            Description = "Only record the files up to this number as applied: after another tool, or after you have squashed them",
+            Description =
+                "Record the files up to this number as applied without running them, after you switch from another tool or squash files",
             HelpName = "number",
         };
-        var keepGoing = new Option<bool>("--keep-going") { Description = "Migrate the other databases after one has failed" };
+        var keepGoing = new Option<bool>("--keep-going") { Description = "Continue with the other databases if one fails" };
 
         // Enough for many writes to share each sync of the log. A node writes to at most 64 databases at a time, also for applications.
         var parallel = IntegerOption.Create("--parallel", "Databases at the same time", "count", 32, 1, 256);
@@ -38,7 +39,8 @@ internal static class MigrateTool
             """
             Apply numbered SQL files to many databases
 
-            Each file is one transaction in each database, and is recorded there. After a failure or an interruption, run the command again.
+            Each file runs as one transaction per database, and is recorded there.
+            After a failure or an interruption, run the command again.
 
             Examples:
               distdb migrate migrations --databases 'shop_*' --check

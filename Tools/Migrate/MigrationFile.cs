@@ -37,14 +37,15 @@ internal sealed class MigrationFile
                 case { Control: not null }:
                     throw Refuse(
                         line,
-                        "A file is one transaction, so it cannot use ROLLBACK or savepoints. Remove them, and whatever they undo."
+                        "Each file runs as one transaction, so it cannot use ROLLBACK or savepoints. Remove them, "
+                            + "and the statements that they undo."
                     );
                 case { Pragma: { Name: Pragma.ForeignKeys, Argument: not null, IsOn: true } }:
                     // Foreign keys stay off until the end of a transaction. A database without them would reject the statement.
                     foreignKeys = ForeignKeySetting.On;
                     break;
                 case var _ when ParameterNames.Find(sql).Count > 0:
-                    throw Refuse(line, "The statement has a parameter. Write the value in its place.");
+                    throw Refuse(line, "The statement has a parameter. Replace it with a literal value.");
                 default:
                     foreignKeys = statement.Pragma is { Name: Pragma.ForeignKeys, Argument: not null }
                         ? ForeignKeySetting.Off
@@ -61,7 +62,7 @@ internal sealed class MigrationFile
 
         if (begin is { } open)
         {
-            throw Refuse(open, "This transaction has no COMMIT, so the file may be incomplete. If it is complete, add one.");
+            throw Refuse(open, "This transaction has no COMMIT, so the file may be incomplete. If it is complete, add the COMMIT.");
         }
 
         if (ImpliesForeignKeysOff(text))

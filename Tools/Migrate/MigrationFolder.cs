@@ -24,7 +24,7 @@ internal sealed class MigrationFolder
         {
             if (first.Number == second.Number)
             {
-                throw Refuse($"{first.Name} and {second.Name} have the same number. Give the newer one the highest number.");
+                throw Refuse($"{first.Name} and {second.Name} have the same number. Give the newer file the highest number.");
             }
         }
     }
@@ -48,7 +48,7 @@ internal sealed class MigrationFolder
             var folder = new MigrationFolder(files) { JournalTimes = times };
             return folder.Files.Count > 0
                 ? folder
-                : throw Refuse($"The folder {path} has no SQL files. Give them names like 0001_users.sql.");
+                : throw Refuse($"The directory {path} has no SQL files. Give them names like 0001_users.sql.");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
         {
@@ -65,7 +65,7 @@ internal sealed class MigrationFolder
             var expected = Files.ElementAtOrDefault(position)?.Record;
             if (!Files.Skip(position).Any(file => file.Record.Number == record.Number))
             {
-                return $"{record.Name} was applied, but is not in the folder. Put it back, or use the newest version of the folder. "
+                return $"{record.Name} was applied, but is not in the directory. Put it back, or use the newest version of the directory. "
                     + "If you have squashed it into a later file, run the command once with --baseline and the number of that file.";
             }
 
@@ -78,7 +78,7 @@ internal sealed class MigrationFolder
             {
                 return $"{expected.Name} has changed since it was applied. Restore it, and put the change into a new file. If you had to "
                     + FormattableString.Invariant($"correct it for other databases, run the command once with --baseline {record.Number}")
-                    + ", and --databases for only those that have applied it.";
+                    + ", and limit --databases to the databases that have applied it.";
             }
         }
 
@@ -98,13 +98,13 @@ internal sealed class MigrationFolder
                 .EnumerateFiles(Path.GetDirectoryName(entry.FullName)!, $"{DigitsOf(entry.Name)}*")
                 .Any(other => other != entry.FullName && DigitsOf(Path.GetFileName(other)) == DigitsOf(entry.Name))
                 ? null
-                : throw Refuse($"{entry.Name} has no .up.sql file with its number. Put that back."),
+                : throw Refuse($"{entry.Name} has no matching .up.sql file. Restore the missing file."),
             (FileInfo, ".SQL") => entry.Name,
             (FileInfo, ".MD" or ".TXT" or ".BAK" or ".ORIG" or ".SQL~") => null,
             _ when DigitsOf(entry.Name) is "" => null,
             _ => throw Refuse(
-                $"{entry.Name} has a number, but is neither an SQL file nor a folder with {NestedName}. Write its migration in SQL, or "
-                    + "move it out of the folder."
+                $"{entry.Name} has a number, but is neither an SQL file nor a directory with {NestedName}. Write its migration in SQL, "
+                    + "or move it out of the directory."
             ),
         };
 
@@ -133,8 +133,9 @@ internal sealed class MigrationFolder
                 names.Except(listed).FirstOrDefault() is { } unlisted
                     ? $"{JournalName} does not list {unlisted}, so Drizzle would not apply it. Remove the file, or list it."
                 : listed.Except(names).FirstOrDefault() is { } missing
-                    ? $"{JournalName} lists {missing}, which is not in the folder. Put it back."
-                : $"{JournalName} has another order than the numbers of the files. Number the files and their tags in its order."
+                    ? $"{JournalName} lists {missing}, which is not in the directory. Put it back."
+                : $"{JournalName} lists the files in a different order than their numbers. Renumber the files and their "
+                    + "tags to match the journal."
             );
         }
 
@@ -145,7 +146,7 @@ internal sealed class MigrationFolder
     {
         if (!long.TryParse(DigitsOf(name), CultureInfo.InvariantCulture, out var number))
         {
-            throw Refuse($"{name} does not begin with a number of up to 18 digits. Rename it, or move it out of the folder.");
+            throw Refuse($"{name} does not begin with a number of up to 18 digits. Rename it, or move it out of the directory.");
         }
 
         try

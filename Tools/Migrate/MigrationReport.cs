@@ -100,7 +100,7 @@ internal sealed class MigrationReport
 
         if (_run.Moved.Count > 0)
         {
-            yield return $"Moved to another cluster, so run the command there too: {NameList.Abbreviate(_run.Moved)}";
+            yield return $"These databases have moved to another cluster, so run the command there too: {NameList.Abbreviate(_run.Moved)}";
         }
 
         var counts = _run.States.CountBy(Classify).OrderBy(count => count.Key, StringComparer.Ordinal).ToDictionary();
@@ -110,8 +110,8 @@ internal sealed class MigrationReport
         if (_mode == MigrationMode.Apply && HasProblems)
         {
             yield return _run.IsFolderChanged || (!_run.KeepsGoing && _run.States.Any(state => state.IsMismatch))
-                ? "The run has stopped, because the folder does not match what was applied. --status lists all such databases."
-                : "Each file was applied completely or not at all. Remove the cause, and run the command again. --check finds all "
+                ? "The run has stopped, because the directory does not match what was applied. --status lists all such databases."
+                : "Each file was applied completely or not at all. Fix the cause, and run the command again. --check finds all "
                     + "databases that would fail.";
         }
     }

@@ -205,7 +205,7 @@ internal sealed class MigrationRun(MatchingDatabases databases, MigrationFolder 
                 else if (IsPending(state) && state.AppliedCount < position && ++restartCount > 1)
                 {
                     // Otherwise a tenant that keeps deleting its records would keep the run going for ever.
-                    Fail(state, "It has lost records of migrations twice during this run. If it was restored, repeat the command.");
+                    Fail(state, "The database lost migration records twice during this run. If it was restored, repeat the command.");
                 }
             }
         }

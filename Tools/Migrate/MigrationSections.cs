@@ -49,11 +49,11 @@ internal static partial class MigrationSections
                 ("UP", _) => Section.Up,
                 ("DOWN", Section.None) => throw refuse(
                     index + 1,
-                    "This \"down\" section follows no \"up\" section. Begin the file with the \"up\" comment."
+                    "This \"down\" section does not follow an \"up\" section. Begin the file with the \"up\" comment."
                 ),
                 ("DOWN", _) => Section.Down,
                 ("" or "STATEMENTBEGIN" or "STATEMENTEND" or "NO TRANSACTION", _) or (_, Section.Down) => section,
-                _ => throw refuse(index + 1, "This annotation is not supported. Remove it, and write what it means as plain SQL."),
+                _ => throw refuse(index + 1, "This annotation is not supported. Remove it, and write the equivalent in plain SQL."),
             };
             var mayEnd = section == Section.None && (hasUp || statements.Count > 0 || splitter.HasBegun);
             suspect ??= mayEnd && ForeignDown().IsMatch(line) ? index + 1 : null;

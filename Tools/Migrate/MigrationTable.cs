@@ -105,7 +105,7 @@ internal static class MigrationTable
 
         if (!rows.TrueForAll(IsValid) || rows.Count(row => row[0].Kind == SqlValueKind.Integer) > RecordsMax)
         {
-            throw new InvalidDataException($"The table {Name} has rows that are not records of migrations. Remove them.");
+            throw new InvalidDataException($"The table {Name} contains rows that are not migration records. Remove them.");
         }
 
         var isRecord = rows.ToLookup(row => row[0].Kind == SqlValueKind.Integer);

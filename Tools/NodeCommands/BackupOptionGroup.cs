@@ -12,7 +12,7 @@ internal sealed class BackupOptionGroup
     private readonly Option<string> _backupFolder = SettingOption.Create(
         "--backup-to",
         "",
-        "Folder or bucket (s3://bucket/prefix) for scheduled backups of all databases. Default: no scheduled backups."
+        "Directory or bucket (s3://bucket/prefix) for scheduled backups of all databases. Default: no scheduled backups."
     );
 
     private readonly Option<string> _backupEvery = SettingOption.Create(
@@ -37,7 +37,7 @@ internal sealed class BackupOptionGroup
     private readonly Option<string> _archiveFolder = SettingOption.Create(
         "--archive",
         "",
-        "Folder or bucket (s3://bucket/prefix) for the log archive, which allows point-in-time restores. Default: no archive."
+        "Directory or bucket (s3://bucket/prefix) for the log archive, which allows point-in-time restores. Default: no archive."
     );
 
     private readonly Option<string> _archiveEvery = SettingOption.Create(
@@ -56,7 +56,8 @@ internal sealed class BackupOptionGroup
     private readonly Option<string> _restoreFrom = SettingOption.Create(
         "--restore-from",
         "",
-        "Start a new cluster from the newest backup in this folder or bucket, rolled forward with --archive. Ignored if the cluster exists."
+        "Start a new cluster from the newest backup in this directory or bucket, rolled forward with --archive. Ignored "
+            + "if the cluster exists."
     );
 
     private readonly Option<string> _restoreAt = SettingOption.Create(

@@ -11,33 +11,34 @@ internal sealed class JoinOptionGroup
     private readonly Option<string> _join = SettingOption.Create(
         "--join",
         "",
-        "Join a running cluster: address of any of its nodes, such as http://127.0.0.1:8080, or a DNS name of all of them. "
-            + "Separate several with commas."
+        "Join a running cluster through the address of any of its nodes, such as http://127.0.0.1:8080, or a DNS name that resolves to "
+            + "all nodes. Separate multiple addresses with commas."
     );
 
     // Has no environment variable, because it is for one start only.
     private readonly Option<bool> _rebuild = new("--rebuild")
     {
         Description =
-            "Move this node's files aside and copy all data from the other nodes, a majority or one of two voters. Use once, after damage.",
+            "Move this node's files aside and copy all data from the other nodes. Requires a majority, or the other voter if there are "
+            + "only two. Use it for one start, after damage.",
     };
 
     private readonly Option<bool> _readReplica = SettingOption.Create(
         "--read-replica",
         false,
-        "Never vote: the node receives all data and serves clients, but does not affect the majority."
+        "Run as a read replica: the node receives all data and serves clients, but never votes or counts toward the quorum."
     );
 
     private readonly Option<string> _statefulSet = SettingOption.Create(
         "--stateful-set",
         "",
-        "Name of this node's StatefulSet in Kubernetes. The node leaves the cluster at a scale-down, and joins it again at a scale-up."
+        "Name of this node's StatefulSet in Kubernetes. The node leaves the cluster when you scale down, and rejoins it when you scale up."
     );
 
     private readonly Option<string> _serviceAccount = SettingOption.Create(
         "--service-account-folder",
         "/var/run/secrets/kubernetes.io/serviceaccount",
-        "For tests: folder with the pod's credentials."
+        "For tests: directory with the pod's credentials."
     );
 
     public JoinOptionGroup() => _serviceAccount.Hidden = true;
@@ -59,8 +60,8 @@ internal sealed class JoinOptionGroup
         if (!location.IsInitial && addresses.Count == 0 && !NodeFolder.HasLog(location.DataFolder, location.Id))
         {
             throw new SettingsException(
-                $"Node {location.Id} is not an initial node of the cluster; these are 0 to {location.NodeCount}. To add it to a "
-                    + "running cluster, use --join with the address of any of its nodes."
+                $"Node {location.Id} is not an initial node of the cluster; the initial nodes are 0 to {location.NodeCount}. To add it "
+                    + "to a running cluster, use --join with the address of any of its nodes."
             );
         }
 

@@ -15,7 +15,7 @@ internal sealed class LocationOptionGroup
     private readonly Option<string> _host = SettingOption.Create(
         "--host",
         "localhost",
-        "Address to listen on. On other addresses than loopback (localhost, 127.0.0.1, ::1), clients need a token."
+        "Address to listen on. On any address other than loopback (localhost, 127.0.0.1, ::1), clients need a token."
     );
 
     private readonly Option<int> _basePort = SettingOption.Create(
@@ -33,7 +33,8 @@ internal sealed class LocationOptionGroup
     private readonly Option<string> _advertise = SettingOption.Create(
         "--advertise",
         "",
-        "Address at which others reach this node, such as http://10.0.0.1:8080. If it changes, the cluster follows."
+        "Address at which clients and other nodes reach this node, such as http://10.0.0.1:8080. If you change it, the cluster is "
+            + "updated automatically."
     );
 
     private readonly Option<string> _peers = SettingOption.Create(
@@ -49,7 +50,7 @@ internal sealed class LocationOptionGroup
         "DNS server that resolves the name of all nodes, such as 127.0.0.1:8600. Default: the operating system's."
     );
 
-    public Option<string> Data { get; } = SettingOption.Create("--data", "data", "Data folder.");
+    public Option<string> Data { get; } = SettingOption.Create("--data", "data", "Data directory.");
 
     public IEnumerable<Option> All => [_host, _basePort, _port, _advertise, Data, _peers, _dnsServer];
 
@@ -62,7 +63,7 @@ internal sealed class LocationOptionGroup
         if (nodeCount is < 0 or > NodeLocation.NodeCountMax)
         {
             throw new SettingsException(
-                $"The number of nodes besides the master is {nodeCount}; it must be from 0 to {NodeLocation.NodeCountMax}."
+                $"The number of nodes in addition to the master is {nodeCount}; it must be from 0 to {NodeLocation.NodeCountMax}."
             );
         }
 

@@ -70,7 +70,7 @@ internal static class NodeCommand
     }
 
     private static Argument<int> CountArgument() =>
-        NumberArgument("n", "Number of nodes besides the master", "a number of nodes, such as 2");
+        NumberArgument("n", "Number of nodes in addition to the master", "a number of nodes, such as 2");
 
     private static Argument<int> IdArgument(string description) => NumberArgument("id", description, "the id of a node, such as 1");
 

@@ -23,7 +23,7 @@ internal static class RecoverCommand
         var command = new Command(
             "recover",
             """
-            Start a new cluster with the data of one stopped node, after a majority was lost for good
+            Start a new cluster with the data of one stopped node, after a majority was permanently lost
 
             The node becomes the only member and the master. Writes that only the other nodes have are lost.
             """
@@ -62,7 +62,9 @@ internal static class RecoverCommand
         var path = NodeFolder.PathOf(place.DataFolder, place.Id);
         if (!Directory.Exists(path))
         {
-            error.WriteLine($"The folder {path} does not exist. Specify the id and the data folder (--data) of a node of the cluster.");
+            error.WriteLine(
+                $"The directory {path} does not exist. Specify the id and the data directory (--data) of a node of the cluster."
+            );
             return 2;
         }
 
@@ -90,7 +92,7 @@ internal static class RecoverCommand
                 $"Node {place.Id} is now the only member and the master of the new cluster {done.NewClusterId}. Start it as before."
             );
             output.WriteLine(
-                "Then start each other node once with --rebuild and --join <address of this node>, with or without its old files."
+                "Then start each of the other nodes once with --rebuild and --join <address of this node>, with or without its old files."
             );
             return 0;
         }

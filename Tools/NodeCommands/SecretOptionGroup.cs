@@ -23,8 +23,8 @@ internal sealed class SecretOptionGroup
     private readonly Option<string> _tokenFile = SettingOption.Create(
         "--token-file",
         "",
-        "File with the initial admin token, used if the cluster has no tokens. Default: DISTDB_TOKEN. Without it, "
-            + "a single node that other machines can reach prints a new one."
+        "File with the initial admin token, used if the cluster has no tokens. Default: DISTDB_TOKEN. If neither is set, a single node "
+            + "that other machines can reach generates a token and prints it."
     );
 
     public IEnumerable<Option> All => [_secretFile, _tokenFile];

@@ -13,7 +13,7 @@ internal sealed class TuningOptionGroup
     private readonly Option<string> _extensions = SettingOption.Create(
         "--extensions",
         "",
-        "Folder with SQLite extensions (*.so, *.dll or *.dylib) to load. All nodes need the same files."
+        "Directory with SQLite extensions (*.so, *.dll or *.dylib) to load. All nodes need the same files."
     );
 
     private readonly Option<string> _clockOffsetFile = SettingOption.Create(

@@ -12,11 +12,11 @@ internal sealed class HookWatch(string pending, IEnumerable<string> files)
     /// <summary>Returns the problem and its possible causes; null if none is known.</summary>
     public string? FindProblem() =>
         File.Exists(pending)
-            ? "The program has not loaded DistDb, so its files are NOT replicated. That needs .NET 8 or later and SQLitePCLRaw, as with "
-                + "Microsoft.Data.Sqlite, EF Core or sqlite-net. It is impossible with System.Data.SQLite. A native or trimmed program "
-                + "must call DistDbSqlite.Replicate itself."
+            ? "The program has not loaded DistDb, so its files are NOT replicated. Replication requires .NET 8 or later and "
+                + "SQLitePCLRaw, as with Microsoft.Data.Sqlite, EF Core or sqlite-net. System.Data.SQLite is not supported. A native "
+                + "or trimmed program must call DistDbSqlite.Replicate itself."
         : _before.Keys.FirstOrDefault(WasWritten) is { } file
-            ? $"{file} has changed as a local file, and is NOT replicated. ATTACH and System.Data.SQLite always use the local file."
+            ? $"{file} was modified locally, and is NOT replicated. ATTACH and System.Data.SQLite always use the local file."
         : null;
 
     private static (FileStamp, FileStamp) StampOf(string file) => (FileStamp.Of(file), FileStamp.Of($"{file}-wal"));

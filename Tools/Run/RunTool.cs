@@ -26,7 +26,9 @@ internal sealed class RunTool
 
     private readonly Option<string[]> _files = new("--file")
     {
-        Description = "Path of a SQLite file. A name that this folder lacks means the first such file that is opened. Repeatable",
+        Description =
+            "Path of a SQLite file; may be repeated. A plain name that is not in the current directory matches the first file of that "
+            + "name that the program opens",
         HelpName = "file",
     };
 
@@ -38,14 +40,14 @@ internal sealed class RunTool
 
     private readonly Option<string?> _keywords = new("--keywords")
     {
-        Description = "More keywords for the connection string, such as \"Command Timeout=120\"",
+        Description = "Additional keywords for the connection string, such as \"Command Timeout=120\"",
         HelpName = "text",
     };
 
     private readonly Option<string?> _extract = new("--extract")
     {
-        Description = "Only write the startup hook into this folder, and print its path, to start programs without distdb",
-        HelpName = "folder",
+        Description = "Write the startup hook to this directory, print its path and exit, so that you can start programs without distdb",
+        HelpName = "directory",
     };
 
     public static Command Create()
@@ -56,7 +58,7 @@ internal sealed class RunTool
             """
             Run a .NET application with its SQLite files in the cluster
 
-            An existing file is imported into an empty database, and renamed. Signals and the exit code are passed on.
+            If the database is empty, an existing file is imported and then renamed. Signals and the exit code are forwarded.
 
             Example:
               distdb run --file app.db --database app -- dotnet App.dll
@@ -92,7 +94,7 @@ internal sealed class RunTool
                     cancellation.ThrowIfCancellationRequested();
                     return await HookedProgram.RunAsync(new ProcessStartInfo(path, arguments), routes, console.Error);
                 default:
-                    throw WrongUsage("Name either a program after --, or a folder with --extract.");
+                    throw WrongUsage("Specify either a program after --, or a directory with --extract.");
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or Win32Exception)
@@ -113,7 +115,7 @@ internal sealed class RunTool
         int[] counts = [files.Except([""]).Count(), databases.Length, databases.Distinct(StringComparer.OrdinalIgnoreCase).Count()];
         if (files is [] || counts.Any(count => count != files.Length))
         {
-            throw WrongUsage("Name each SQLite file once with --file, and give each its own --database.");
+            throw WrongUsage("Specify each SQLite file once with --file, and give each its own --database.");
         }
 
         if (Array.Find(databases, name => !DatabaseName.TryParse(name, out _)) is { } invalid)
@@ -143,7 +145,7 @@ internal sealed class RunTool
         {
             var keywords = new DistDbConnectionStringBuilder(parsed.GetValue(_keywords));
             return Array.Find(["Servers", "Database", "Token", "Ca"], keywords.ShouldSerialize) is { } own
-                ? throw WrongUsage($"--keywords cannot have {own}, because that has its own option.")
+                ? throw WrongUsage($"--keywords cannot contain {own}, because there is a separate option for it.")
                 : keywords;
         }
         catch (ArgumentException e)
@@ -193,9 +195,9 @@ internal sealed class RunTool
         if (access is { Token: { } name } && access.Role == TokenRoles.NameOf(TokenRole.Admin))
         {
             await error.WriteLineAsync(
-                $"distdb: Warning: the program gets the token \"{name}\" with the role admin, so it can manage the whole cluster. Only the "
-                    + "first start needs that, to create the database. For later starts, create a token with \"distdb token create NAME "
-                    + "--role schema --database DATABASE\", and pass it in DISTDB_TOKEN."
+                $"distdb: Warning: the program gets the token \"{name}\" with the role admin, so it can manage the whole cluster. This "
+                    + "role is needed only at the first start, to create the database. For later starts, create a token with \"distdb "
+                    + "token create NAME --role schema --database DATABASE\", and pass it in DISTDB_TOKEN."
             );
         }
     }

@@ -85,7 +85,7 @@ internal sealed class CsvDifferences(DistDbDataReader reader)
                     ? $"has values whose types would change if this CSV were imported. {UseDump}"
                 : _hasBlob && !isReadAsBlob ? $"has blobs, which are written in base64. To import them, {_imported.Advise("--base64")}."
                 : _hasText && (isReadAsBlob || (isInferred && !isReadAsText) || _imported.IsAmbiguous)
-                    ? $"has text that could be taken for numbers or blobs. To import it, {_imported.Advise("--text")}."
+                    ? $"has text that could be mistaken for numbers or blobs. To import it, {_imported.Advise("--text")}."
                 : null;
             return problem is null ? null : $"The column {SqlName.Quote(name)} {problem}";
         }

@@ -99,7 +99,12 @@ internal sealed class ManyDatabasesShell(
                 }
                 else
                 {
-                    failures.Add((name, $"The result has other columns than in {first.Value.Database}. Name the columns in the query."));
+                    failures.Add(
+                        (
+                            name,
+                            $"The result has different columns than in {first.Value.Database}. List the columns explicitly in the query."
+                        )
+                    );
                 }
             }
         }

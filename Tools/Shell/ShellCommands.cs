@@ -48,7 +48,7 @@ internal sealed class ShellCommands
             new(".schema", "[PATTERN]", "Their CREATE statements, with indexes and triggers", 0, 1, ShowSchemaAsync),
             new(".databases", "", "All databases", 0, 0, ShowDatabasesAsync),
             new(".use", "DB", "Switch to another database", 1, 1, UseAsync),
-            new(".nodes", "", "The cluster's nodes; the current one has a star", 0, 0, ShowNodesAsync),
+            new(".nodes", "", "The cluster's nodes; an asterisk marks the current node", 0, 0, ShowNodesAsync),
             new(".node", "ID", "Switch to another node", 1, 1, ChooseNodeAsync),
             new(".consistency", "local|leased|strong", "Consistency of reads", 0, 1, SetConsistencyAsync),
             new(".read", "FILE", "Run the SQL and commands in a file until the first error", 1, 1, ReadFileAsync),

@@ -185,7 +185,7 @@ internal sealed class ShellRunner
         }
         catch (NodeFailure e)
         {
-            Fail($"{e.Message} Neither can the other nodes. If this was a write, it may still have been executed.");
+            Fail($"{e.Message} The other nodes cannot be reached either. If this was a write, it may still have been executed.");
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {

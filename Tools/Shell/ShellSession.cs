@@ -95,7 +95,7 @@ internal sealed class ShellSession : IAsyncDisposable
         if (statements.FirstOrDefault(statement => ParameterNames.Find(statement.Text).Count > 0) is { Line: > 0 and var line })
         {
             throw new ShellException(
-                "The statement has a parameter, but the shell has no values for those. Write the value in its place.",
+                "The statement has a parameter, but the shell does not support parameters. Replace it with a literal value.",
                 line
             );
         }
@@ -117,7 +117,7 @@ internal sealed class ShellSession : IAsyncDisposable
                 failure.Code == ErrorCodes.TooLarge && statements.Count > 1 && !new StatementShape(failed.Text).IsRead
                     ? $" To load a large dump, use: distdb import {Database} FILE"
                 : failure.Message.Contains("may not be modified", StringComparison.Ordinal) && isScript
-                    ? $" To load a dump that contains the inner tables of a full-text index, use: distdb import {Database} FILE"
+                    ? $" To load a dump that contains the shadow tables of a full-text index, use: distdb import {Database} FILE"
                 : _isInteractive && _connection.Session.Sql.IsLost ? " End it here with ROLLBACK."
                 : _isInteractive && isScript && IsInTransaction ? " The transaction is still open, and other writers may wait for it."
                 : "";

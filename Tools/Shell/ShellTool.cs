@@ -27,7 +27,7 @@ internal static class ShellTool
         };
         var consistency = new Option<string>("--consistency")
         {
-            Description = "Consistency of reads: local data of the node, or linearizable with or without a lease",
+            Description = "Read consistency: the node's local data, or linearizable with or without a lease",
             DefaultValueFactory = _ => "local",
         };
         consistency.AcceptOnlyFromAmong(ShellSession.ConsistencyNames);

@@ -297,7 +297,12 @@ internal sealed class ReplicaComparison(ReplicaReader source, IReadOnlyList<Repl
     }
 
     private static Finding Moving(string database, string name, string what) =>
-        new(FindingKind.Undecided, database, name, $"{what}: continuous writes, so the replicas could not be read at the same log index");
+        new(
+            FindingKind.Undecided,
+            database,
+            name,
+            $"{what}: the replicas could not be read at the same log index because of continuous writes"
+        );
 
     private void Note(Finding? finding)
     {

@@ -17,13 +17,14 @@ internal static class ShowAllTool
     {
         var count = new Argument<int?>("count")
         {
-            Description = "Number of databases: that of the master, and one for each node [default: from the cluster]",
+            Description = "Expected number of databases: one for the master and one for each other node [default: from the cluster]",
             Arity = ArgumentArity.ZeroOrOne,
             CustomParser = result => IntegerOption.Parse(result, result.Tokens[0].Value, "<count>", 1, DatabaseCountMax),
         };
         var rows = new Option<int>("--rows")
         {
-            Description = $"Show the rows: up to this number for each table and replica, or {RowsDefault}. All rows are compared",
+            Description =
+                $"Show up to this many rows for each table and replica ({RowsDefault} if you give no number). All rows are still compared",
             Arity = ArgumentArity.ZeroOrOne,
             HelpName = "count",
             CustomParser = result =>

@@ -103,7 +103,7 @@ public sealed class ArchiveTests : IDisposable
 
         if (isChosen)
         {
-            restore.Should().Throw<PointInTimeException>().WithMessage("*an operator has chosen*a later backup*");
+            restore.Should().Throw<PointInTimeException>().WithMessage("*an operator chose*a later backup*");
             return;
         }
 

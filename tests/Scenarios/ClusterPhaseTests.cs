@@ -24,7 +24,7 @@ public sealed class ClusterPhaseTests : IDisposable
             "each node has logged that it is not ready"
         );
 
-        cluster.Messages.Should().ContainMatch("This node is not ready: This node waits for the cluster's data (--restore-from)*");
+        cluster.Messages.Should().ContainMatch("This node is not ready: This node is waiting for the cluster's data (--restore-from)*");
     }
 
     [Scenario]

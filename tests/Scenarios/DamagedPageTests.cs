@@ -177,7 +177,7 @@ public sealed class DamagedPageTests
             () => cluster[0] is { Readiness.IsReady: true, Monitor.View.Repair: not null },
             "only that lane is stopped"
         );
-        (await FailAsync(cluster, 0, "second")).Detail.Should().Contain("A damaged page keeps this node from applying entry");
+        (await FailAsync(cluster, 0, "second")).Detail.Should().Contain("A damaged page prevents this node from applying entry");
         cluster.QuarantineFiles(0).Should().BeEmpty();
         await RestoreAsync(cluster, source: "c", "a");
         await RequireHealedAsync(cluster, "a", 0);

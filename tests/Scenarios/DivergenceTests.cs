@@ -72,7 +72,7 @@ public sealed class DivergenceTests
         (await WriteAsync(cluster, 0, sql)).Should().BeOfType<WriteResult.Done>();
 
         (await good).Should().BeOfType<WriteResult.Done>();
-        (await TenantCluster.AwaitAlarmAsync(cluster, "main")).Should().Contain("has another result than on the leader");
+        (await TenantCluster.AwaitAlarmAsync(cluster, "main")).Should().Contain("has a different result than on the leader");
         await Task.Delay(TimeSpan.FromSeconds(5), cluster.Time);
         Untouched(cluster, 0, 1, 2);
         await RequireRefusalsAsync(cluster, 0, "distdb doctor");

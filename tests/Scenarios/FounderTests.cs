@@ -75,9 +75,9 @@ public sealed class FounderTests
 
         cluster.Network.Heal();
 
-        (await cluster.FailureAsync(0)).Should().Contain("member of an older one").And.Contain("--rebuild --join http://node-");
+        (await cluster.FailureAsync(0)).Should().Contain("member of an older cluster").And.Contain("--rebuild --join http://node-");
         await cluster.StopAsync(0);
-        await cluster.Awaiting(c => c.StartFounderAsync()).Should().ThrowAsync<RaftStorageException>().WithMessage("*older one*");
+        await cluster.Awaiting(c => c.StartFounderAsync()).Should().ThrowAsync<RaftStorageException>().WithMessage("*older cluster*");
         await WriteAsync(cluster, 1, "a");
 
         File.Delete(Path.Combine(cluster.FolderOf(0).Path, "split"));

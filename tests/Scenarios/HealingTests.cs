@@ -249,7 +249,7 @@ public sealed class HealingTests
 
         (await cluster[1].Verifications.KeepAsync("a", Caller.Node, default)).Should().BeOfType<VerifyAnswer.NotDone>();
 
-        cluster[1].Monitor.View.Repair!.Reason.Should().Contain("has another result than on the leader");
+        cluster[1].Monitor.View.Repair!.Reason.Should().Contain("has a different result than on the leader");
     }
 
     [ScenarioTheory]

@@ -170,7 +170,7 @@ public sealed class ProtocolVersionTests
         var result = await cluster[0]
             .Writes.WriteAsync(new() { Operation = new FutureOperation() }, TimeSpan.FromMinutes(1), null, default);
 
-        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("node 1 is older");
+        result.Should().BeOfType<WriteResult.NotDone>().Which.Failure.Detail.Should().Contain("node 1 runs an older version");
     }
 
     [Fact]
@@ -212,7 +212,7 @@ public sealed class ProtocolVersionTests
     private static async Task ShouldWaitAsync(ScenarioCluster cluster, string reason)
     {
         await cluster.Loop.DelayAsync(TimeSpan.FromSeconds(2));
-        cluster.Messages.Should().ContainMatch($"The cluster stays with protocol version *{reason}*");
+        cluster.Messages.Should().ContainMatch($"The cluster stays on protocol version *{reason}*");
         foreach (var node in cluster.Running)
         {
             node.Topology.Protocol.Should().Be(ProtocolVersion.Oldest);

@@ -446,7 +446,7 @@ public sealed class VerificationTests
             .Should()
             .BeOfType<WriteResult.Done>();
         await WaitUntilHealedAsync(cluster, 2);
-        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("has another result than on the leader")));
+        await Wait.ForAsync(() => cluster.Messages.Should().Contain(m => m.Contains("has a different result than on the leader")));
         (await cluster.TokensAsync(2, isStrong: true)).Should().Equal("x");
         await cluster.CheckAsync();
     }

@@ -155,7 +155,8 @@ public sealed class DistDbBulkCopy(DistDbConnection connection, DistDbTransactio
         ParameterValue.TryConvert(value)
         ?? throw new InvalidOperationException(
             $"A value for the column \"{value.ParameterName}\" is a {value.Value!.GetType()}, which is not supported. Use a number, a "
-                + $"string, a byte array, a date or a time. The copy has ended; {nameof(RowsCopied)} says how many rows it has written."
+                + $"string, a byte array, a date or a time. The copy has ended; {nameof(RowsCopied)} contains the number "
+                + "of rows that were written."
         );
 
     private static long BytesOf(SqlValue value) =>
@@ -218,7 +219,7 @@ public sealed class DistDbBulkCopy(DistDbConnection connection, DistDbTransactio
         {
             e.Statement = null;
             e.Advice =
-                $"This is about the batch with the rows {RowsCopied + 1} to {RowsCopied + batch.RowCount}; the copy has ended there.";
+                $"The error occurred in the batch with the rows {RowsCopied + 1} to {RowsCopied + batch.RowCount}; the copy stopped there.";
             throw;
         }
     }

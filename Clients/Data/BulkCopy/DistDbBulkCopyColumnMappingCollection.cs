@@ -32,7 +32,9 @@ public sealed class DistDbBulkCopyColumnMappingCollection : Collection<DistDbBul
             .GroupBy(column => column.Destination, StringComparer.OrdinalIgnoreCase)
             .FirstOrDefault(same => same.Count() > 1);
         return repeated is not null
-                ? throw new InvalidOperationException($"Several columns go to \"{repeated.Key}\". Nothing was sent; change the mappings.")
+                ? throw new InvalidOperationException(
+                    $"Several columns are mapped to \"{repeated.Key}\". Nothing was sent; change the mappings."
+                )
             : columns.Length == 0 ? throw new InvalidOperationException("The source has no columns. Nothing was sent.")
             : columns;
     }

@@ -12,14 +12,14 @@ internal static class NodeAddress
                 $"'{text}' is not a valid node address. Example: http://127.0.0.1:8080"
             ),
             { UserInfo: not "" } node => throw new FormatException(
-                $"The address of {node.Authority} has a user name or password, which nodes do not accept. Remove it, and use a token."
+                $"The address of {node.Authority} contains a user name or password, which nodes do not accept. Remove it, and use a token."
             ),
             { PathAndQuery: "/", Fragment: "" } node => node,
 
             // libSQL's clients name their database in the path. If that were ignored, a command would change "main".
             var node => throw new FormatException(
-                $"'{text}' has a path, which a node's address cannot have. Use {node.GetLeftPart(UriPartial.Authority)}, and name the "
-                    + "database separately, such as with --database or Database=."
+                $"'{text}' contains a path, which is not allowed in a node address. Use {node.GetLeftPart(UriPartial.Authority)}, and "
+                    + "specify the database separately, such as with --database or Database=."
             ),
         };
 
@@ -33,7 +33,7 @@ internal static class NodeAddress
             0 => throw new FormatException("The list of addresses is empty. Example: http://127.0.0.1:8080"),
             1 => nodes,
             _ => throw new FormatException(
-                "The list has both http and https addresses; use only one of them, so that a token is never sent over plain http."
+                "The list contains both http and https addresses; use only one of them, so that a token is never sent over plain http."
             ),
         };
     }

@@ -399,7 +399,7 @@ internal sealed class Cluster
 
         if (failure.Error?.Address is { } address)
         {
-            message += $" A connection follows the database if its \"Trusted Servers\" has {address}, unless it is \"Offline\".";
+            message += $" A connection follows the database if its \"Trusted Servers\" contains {address}, unless it is \"Offline\".";
         }
 
         return new(message, failure.Code, isTransient, outcome, inner)

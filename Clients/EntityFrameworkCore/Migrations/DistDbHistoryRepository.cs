@@ -112,7 +112,7 @@ internal sealed class DistDbHistoryRepository(HistoryRepositoryDependencies depe
         {
             throw new InvalidOperationException(
                 $"The migration was interrupted for more than {ValiditySeconds} s, and another process has continued it. The migrations "
-                    + "that were already applied remain; migrate again to check the others."
+                    + "that were already applied remain; migrate again to check the remaining migrations."
             );
         }
     }

@@ -63,8 +63,8 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 throw ResultCodes.FileConflict(
-                    $"{Path} cannot be replaced with a marker: {e.Message} No data was lost. The program must be able to rename and create "
-                        + "files there; in a container, mount the folder instead of the file."
+                    $"{Path} cannot be replaced with a marker: {e.Message} No data was lost. The program must be able to rename and "
+                        + "create files there; in a container, mount the directory instead of the file."
                 );
             }
         }
@@ -140,9 +140,9 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
 
     private DistDbException Changed() =>
         ResultCodes.FileConflict(
-            $"{Path} was deleted or replaced while the program was running. That has not changed its database, which is in a DistDb "
-                + "cluster, so statements are refused. To replace the data, use 'distdb restore' or 'distdb import --replace'; to delete "
-                + "it, use DROP DATABASE. Then start the program again."
+            $"{Path} was deleted or replaced while the program was running. This did not change its database, which is stored in a "
+                + "DistDb cluster, so statements are now refused. To replace the data, use 'distdb restore' or 'distdb import "
+                + "--replace'; to delete it, use DROP DATABASE. Then start the program again."
         );
 
     private void Bind(Marker? marker, RemoteDatabase database)
@@ -151,12 +151,12 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
         var problem =
             marker is null ? null
             : !marker.Database.Equals(database.Name, StringComparison.OrdinalIgnoreCase)
-                ? $"stands for the database \"{marker.Database}\", not for \"{database.Name}\". Correct the name; or, to change databases,"
+                ? $"refers to the database \"{marker.Database}\", not to \"{database.Name}\". Correct the name; or, to change databases,"
             : !acceptsMovedMarker && !FileRoute.PathComparer.Equals(marker.Path, Path)
-                ? $"is a copy of the one at {marker.Path}, and has no data of its own. If the program's file has moved here,"
+                ? $"is a copy of the marker at {marker.Path}, and has no data of its own. If the program's file has moved here,"
             : state == DatabaseState.Missing || (state == DatabaseState.Empty && marker.HasData)
-                ? $"stands for the database \"{marker.Database}\" at {marker.Servers}, but at {database.Servers} that is gone or empty. "
-                    + "Correct the address, or restore the database; or, to begin without data,"
+                ? $"refers to the database \"{marker.Database}\" at {marker.Servers}, but at {database.Servers} that database is missing "
+                    + "or empty. Correct the address, or restore the database; or, to begin without data,"
             : null;
         if (problem is not null)
         {
@@ -174,7 +174,7 @@ internal sealed class FileBinding(string path, bool acceptsMovedMarker)
         Answers.Clear();
         (_watch, _wasOpened) = (watch, true);
         Notices.Print(
-            $"The data of {Path} is in the database \"{database.Name}\". Copies of that file are no backups; use 'distdb backup'."
+            $"The data of {Path} is in the database \"{database.Name}\". A copy of that file is not a backup; use 'distdb backup'."
         );
     }
 

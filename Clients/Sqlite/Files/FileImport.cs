@@ -82,9 +82,9 @@ internal static class FileImport
             return database.ReadImportedDigest() == digest
                 ? false
                 : throw ResultCodes.SqlError(
-                    $"the database \"{database.Name}\" already has other content. To use the database, move the file away. To use the "
-                        + "file's data instead, run this command, and then move the file away: "
-                        + $"distdb import {database.Name} \"{path}\" --replace"
+                    $"the database \"{database.Name}\" already contains different data. To use the database, move the file away. To use "
+                        + $"the file's data instead, run this command, and then move the file away: distdb import {database.Name} "
+                        + $"\"{path}\" --replace"
                 );
         }
         finally

@@ -77,7 +77,7 @@ internal abstract class FileRoute
                 return connection;
             }
 
-            Notices.Print($"{request.FullPath} is not replicated, because the name {name} already means {_route.Binding.Path}.");
+            Notices.Print($"{request.FullPath} is not replicated, because the name {name} already refers to {_route.Binding.Path}.");
             return null;
         }
     }

@@ -43,7 +43,7 @@ internal sealed class BackupEndpoints(
     private const string TarType = "application/x-tar";
 
     private const string WalWarning =
-        "The file is in WAL mode. If a file that ends in -wal is next to it, the newest rows are missing; 'distdb import' reads both.";
+        "The file is in WAL mode. If there is a -wal file next to it, the newest rows are missing; 'distdb import' reads both files.";
 
     /// <summary>Bytes to read from a request before the disk space is checked again.</summary>
     private const int PieceBytes = 1 << 20;
@@ -255,9 +255,10 @@ internal sealed class BackupEndpoints(
     private static Failure RefusalOfOtherTenant(string name, List<StoredToken> otherTokens) =>
         new(
             FailureCode.Conflict,
-            $"\"{name}\" is not the database in the backup: another one has had this name, and may belong to another tenant. These tokens "
-                + $"would read the earlier data: {NameList.Abbreviate(otherTokens.ConvertAll(t => t.Name))}. Nothing was restored; use "
-                + "another name, or first revoke them or drop the database. If they are the backup's own, restore it with its tokens."
+            $"\"{name}\" is not the database in the backup: the backup contains an earlier database with this name, which may belong to "
+                + "another tenant. These tokens would gain access to its data: "
+                + $"{NameList.Abbreviate(otherTokens.ConvertAll(t => t.Name))}. Nothing was restored; use another name, or first revoke "
+                + "them or drop the database. If the tokens belong to the database in the backup, restore it together with its tokens."
         );
 
     /// <exception cref="RequestRejectedException">The backup has no valid tokens.</exception>

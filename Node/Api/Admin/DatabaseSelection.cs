@@ -34,7 +34,7 @@ internal sealed record DatabaseSelection(IReadOnlyList<string> Patterns, string 
         var hasDetails = QueryFlag.Read(request, "details") ?? true;
         var limit = hasDetails ? DetailedCount : int.MaxValue;
         return query.TryGetValue("limit", out var text) && !(int.TryParse(text, CultureInfo.InvariantCulture, out limit) && limit > 0)
-            ? throw Bad($"\"limit\" must be a number from 1, not \"{text}\".")
+            ? throw Bad($"\"limit\" must be a number of at least 1, not \"{text}\".")
             : new(patterns, query["after"].ToString().ToLowerInvariant(), limit, hasDetails);
     }
 

@@ -125,8 +125,8 @@ internal static partial class TokenEndpoints
             AccessMode.ByToken => Problem.ToResult(
                 new(
                     FailureCode.Conflict,
-                    "The cluster already has tokens, and the request does not have the current cluster secret. Nothing was done; create "
-                        + $"a token with an admin token. If all of these are lost, {SecretAdvice}"
+                    "The cluster already has tokens, and the request does not contain the current cluster secret. Nothing was done; "
+                        + $"create a token with an admin token. If all admin tokens are lost, {SecretAdvice}"
                 )
             ),
             AccessMode.Closed when LacksFirstToken(directory) => Problem.ToResult(
@@ -168,8 +168,8 @@ internal static partial class TokenEndpoints
                     failure with
                     {
                         Detail =
-                            $"The cluster did not confirm in time that the token \"{name}\" was revoked; it may "
-                            + "or may not be. Revoke it again; this is safe.",
+                            $"The cluster did not confirm in time that the token \"{name}\" was revoked; it may still be valid. You can "
+                            + "safely revoke it again.",
                     }
                 );
             case WriteResult.NotDone { Failure: var failure }:
@@ -214,7 +214,8 @@ internal static partial class TokenEndpoints
                 var warnings = wanted
                     .Databases.Where(name => !local.Contains(name))
                     .Select(name =>
-                        $"The database \"{name}\" does not exist. The token will be valid for one that is created with this name."
+                        $"The database \"{name}\" does not exist. The token will be valid for a database that is created "
+                        + "with this name later."
                     );
                 return Results.Json(new NewTokenAnswer(token, wanted.Name, [.. warnings]), ApiJsonContext.Default.NewTokenAnswer);
             case WriteResult.NotDone { Failure: { Code: FailureCode.OutcomeUnknown } failure }:

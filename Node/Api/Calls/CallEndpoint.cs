@@ -58,8 +58,8 @@ internal sealed class CallEndpoint(
         {
             throw new RequestRejectedException(
                 FailureCode.BadRequest,
-                $"{Frame.Path} accepts only WebSockets with the subprotocol {Frame.Protocol}, and this request is none. Nothing was done. "
-                    + "If it has passed a proxy, let the proxy forward the headers Upgrade and Connection."
+                $"{Frame.Path} accepts only WebSockets with the subprotocol {Frame.Protocol}, but this is a different kind of request. "
+                    + "Nothing was done. If you use a proxy, configure it to forward the headers Upgrade and Connection."
             );
         }
 

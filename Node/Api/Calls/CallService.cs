@@ -258,7 +258,9 @@ internal sealed partial class CallService(
             // The idle limit ends the transaction instead. This error would tell the client that its executed statements were not.
         }
 
-        return await LoseAsync($"The transaction belongs to node {id.Node}, and node {topology.Self} has no room to pass its result on.");
+        return await LoseAsync(
+            $"The transaction belongs to node {id.Node}, and node {topology.Self} does not have enough memory to forward its result."
+        );
 
         Task<CallError?> LoseAsync(string why) => SendAsync(TransactionOutcome.WithoutOwner(steps, why), begun: null, running, output);
 

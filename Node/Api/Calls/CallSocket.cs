@@ -239,6 +239,6 @@ internal sealed partial class CallSocket(WebSocket socket, CallEndpoint endpoint
         }
     }
 
-    [LoggerMessage(EventId = 521, Level = LogLevel.Debug, Message = "A client's connection is closed after a malformed frame: {Reason}")]
+    [LoggerMessage(EventId = 521, Level = LogLevel.Debug, Message = "Closed a client connection after a malformed frame: {Reason}")]
     private static partial void LogMalformed(ILogger logger, string reason);
 }

@@ -60,7 +60,7 @@ internal static partial class ChangesEndpoint
         )?.Failure;
         if (failure is not null)
         {
-            const string Unknown = "The cluster did not confirm the purge in time. Send it again; this is safe.";
+            const string Unknown = "The cluster did not confirm the purge in time. You can safely send the request again.";
             return Problem.ToResult(failure.Code == FailureCode.OutcomeUnknown ? failure with { Detail = Unknown } : failure);
         }
 

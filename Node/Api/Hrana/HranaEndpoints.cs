@@ -130,7 +130,8 @@ internal static class HranaEndpoints
                     return;
                 }
 
-                var detail = $"{unanswered.Why} It may have executed this request, also a COMMIT in it; check before you run it again.";
+                var detail =
+                    $"{unanswered.Why} It may have executed this request, including any COMMIT in it; check before you run it again.";
                 unknown = unanswered.MayHaveArrived && request.Key is null ? new(FailureCode.OutcomeUnknown, detail) : null;
             }
 
@@ -266,7 +267,7 @@ internal static class HranaEndpoints
         )
         {
             throw new HranaException(
-                "The client closes its stream within a transaction. libSQL's native clients do so after a statement that was prepared "
+                "The client closed its stream within a transaction. libSQL's native clients do so after a statement that was prepared "
                     + "before BEGIN, and after SAVEPOINT without BEGIN. The transaction was rolled back; send ROLLBACK, and prepare "
                     + "statements after BEGIN."
             );

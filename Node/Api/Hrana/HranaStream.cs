@@ -36,7 +36,7 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
     private static readonly Failure _committedEarlier = new(
         FailureCode.IdReused,
         "An earlier attempt of this request has committed the transaction, and the results of its statements are lost. Do not run it "
-            + "again. If this is another request, it had no effect, and needs its own key."
+            + "again. If this is a different request, it had no effect, and needs its own key."
     );
 
     private static readonly Failure _keyHasTombstone = new(
@@ -46,8 +46,8 @@ internal sealed class HranaStream(HranaBackend backend, StreamStore store, Datab
 
     private static readonly Failure _failedEarlier = new(
         FailureCode.Conflict,
-        "This write has failed or was skipped in an earlier attempt of this request, so no attempt executes it. Nothing was changed; to "
-            + "try it again, use a new key."
+        "This write failed or was skipped in an earlier attempt of this request, so retries do not execute it either. Nothing was "
+            + "changed; to try it again, use a new key."
     );
 
     private static readonly Failure _textLost = new(

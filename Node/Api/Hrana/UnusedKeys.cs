@@ -16,8 +16,8 @@ internal sealed class UnusedKeys(Func<string, HranaRequest, Task<WriteResult>> w
     /// <summary>To send the request again would not help: the write may fail again, precisely because it was executed.</summary>
     private static readonly Failure _overtaken = new(
         FailureCode.IdReused,
-        "An earlier attempt of this request has committed a write whose result this attempt does not have, and may also execute the later "
-            + "ones. Check the data before you run the request with a new key."
+        "An earlier attempt of this request has committed a write whose result is not available, and may also execute the writes that "
+            + "follow it. Check the data before you run the request with a new key."
     );
 
     private readonly List<string> _keys = [];

@@ -92,7 +92,7 @@ internal static class ActivityEndpoints
             : throw new RequestRejectedException(
                 FailureCode.Conflict,
                 item.State == ActivityItem.Waiting && item.BlockedBy is null
-                    ? $"{id} was not cancelled, because it waits for {item.WaitsFor}. It ends at its time limit; or try again."
+                    ? $"{id} was not cancelled, because it waits for {item.WaitsFor}. Try again, or wait until it reaches its time limit."
                     : $"{id} was not cancelled: it is on its way to the leader, is being committed, or has ended. "
                         + "Try again while GET /activity lists it."
             );

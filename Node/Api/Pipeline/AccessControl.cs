@@ -74,7 +74,7 @@ internal sealed class AccessControl(
                     null,
                     new(
                         FailureCode.NotReady,
-                        "This node has not caught up with the cluster since its start, so it does not know whether this request needs "
+                        "This node has not caught up with the cluster since it started, so it does not know whether this request needs "
                             + "a token. Nothing was done; try again in a moment, or use another node."
                     )
                 );

@@ -19,7 +19,10 @@ internal static class ClusterGuard
         !Guid.TryParse(named, out var wanted)
             ? new(FailureCode.BadRequest, $"{NodeHttp.ClusterHeader} must be the \"cluster_id\" of GET /status. Nothing was done.")
         : own == Guid.Empty || wanted == Guid.Empty
-            ? new(FailureCode.NotReady, "This node, or the one that has named it, is in no cluster yet. Nothing was done; try again.")
+            ? new(
+                FailureCode.NotReady,
+                "This node, or the node that referred the client to it, is not part of a cluster yet. Nothing was done; try again."
+            )
         : own != wanted
             ? new(FailureCode.WrongCluster, $"This node is in the cluster {own}, not in {wanted}. Nothing was done; check the address.")
         : null;

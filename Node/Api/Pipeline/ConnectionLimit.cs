@@ -42,7 +42,9 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
                 LogFull(clientsMax + AnonymousMin);
             }
 
-            oldest.Abort(new ConnectionAbortedException("The node has too many connections and closed the oldest anonymous one."));
+            oldest.Abort(
+                new ConnectionAbortedException("The node has too many connections and closed the oldest unauthenticated connection.")
+            );
         }
 
         try
@@ -185,7 +187,8 @@ internal sealed partial class ConnectionLimit(int clientsMax, int clientsPerAddr
     [LoggerMessage(
         EventId = 503,
         Level = LogLevel.Warning,
-        Message = "The limit of {Max} connections is reached. For each new connection, the node closes the oldest anonymous one."
+        Message = "The limit of {Max} connections is reached. For each new connection, the "
+            + "node closes the oldest unauthenticated connection."
     )]
     private partial void LogFull(int max);
 

@@ -46,7 +46,7 @@ internal sealed record HttpLimits
             .Add(
                 "--max-requests",
                 SettingGroup.Limits,
-                "Maximum number of concurrent requests; others are rejected as \"overloaded\".",
+                "Maximum number of concurrent requests; further requests are rejected as \"overloaded\".",
                 SettingValues.Count(1),
                 options => options.RequestsMax,
                 (options, value) => options with { RequestsMax = value }
@@ -54,7 +54,7 @@ internal sealed record HttpLimits
             .Add(
                 "--max-connections",
                 SettingGroup.Limits,
-                "Maximum number of client connections; requests on others are rejected as \"overloaded\".",
+                "Maximum number of client connections; requests on further connections are rejected as \"overloaded\".",
                 SettingValues.Count(1, 100_000_000),
                 options => options.ConnectionsMax,
                 (options, value) => options with { ConnectionsMax = value }
@@ -70,7 +70,8 @@ internal sealed record HttpLimits
             .Add(
                 "--request-memory",
                 SettingGroup.Limits,
-                "Memory limit in bytes for requests, their results and open transactions; those beyond it are rejected as \"overloaded\".",
+                "Memory limit in bytes for requests, their results and open transactions; requests that exceed it "
+                    + "are rejected as \"overloaded\".",
                 SettingValues.Bytes(2 << 10, 1L << 40),
                 options => options.RequestMemoryBytes,
                 (options, value) => options with { RequestMemoryBytes = value }
@@ -78,7 +79,8 @@ internal sealed record HttpLimits
             .Add(
                 "--shutdown-delay",
                 SettingGroup.Limits,
-                "When the node stops, report \"not ready\" but keep serving for this long, if a load balancer checks it.",
+                "When the node stops, report \"not ready\" but keep serving requests for this long, if a load "
+                    + "balancer checks the node's readiness.",
                 SettingValues.Duration(TimeSpan.Zero, TimeSpan.FromHours(1)),
                 options => options.ShutdownDelay,
                 (options, value) => options with { ShutdownDelay = value }

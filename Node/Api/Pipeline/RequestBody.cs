@@ -120,7 +120,7 @@ internal static class RequestBody
             throw new RequestRejectedException(
                 FailureCode.TooLarge,
                 $"The request body has about {valueCount} values, and this node accepts {bytesMax / ValueBytes} (--request-memory). "
-                    + "Nothing was done; send fewer in each request, or send a long list as one text in JSON."
+                    + "Nothing was done; send fewer values in each request, or send a long list as one JSON string."
             );
         }
 

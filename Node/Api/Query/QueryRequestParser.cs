@@ -210,7 +210,7 @@ internal static class QueryRequestParser
                 {
                     JsonTokenType.Null => counters,
                     JsonTokenType.Number when reader.TryGetInt64(out var rowid) => counters with { LastInsertRowid = rowid },
-                    _ => throw StrictJson.Bad("\"counters.last_insert_rowid\" must be an integer of 64 bits."),
+                    _ => throw StrictJson.Bad("\"counters.last_insert_rowid\" must be a 64-bit integer."),
                 },
                 _ => throw StrictJson.Bad($"Unknown field \"counters.{name}\". Known fields: last_insert_rowid, changes."),
             };

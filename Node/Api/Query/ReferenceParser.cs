@@ -40,13 +40,13 @@ internal static class ReferenceParser
                     statement =
                         PositionAt(ref reader) is { } position && position < earlier.Count
                             ? position
-                            : throw StrictJson.Bad($"\"{where}.statement\" must be the position of an earlier statement, from 0.");
+                            : throw StrictJson.Bad($"\"{where}.statement\" must be the position of an earlier statement, counting from 0.");
                     break;
                 case "column" when column is null:
                     column =
                         reader.TokenType == JsonTokenType.String ? (0, reader.GetString())
                         : PositionAt(ref reader) is { } number ? (number, null)
-                        : throw StrictJson.Bad($"\"{where}.column\" must be the name of a column, or its position from 0.");
+                        : throw StrictJson.Bad($"\"{where}.column\" must be the name of a column, or its position, counting from 0.");
                     break;
                 case "statement" or "column":
                     throw StrictJson.Bad($"The field \"{where}.{name}\" is given twice.");

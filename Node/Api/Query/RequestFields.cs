@@ -96,7 +96,7 @@ internal sealed class RequestFields(CommandKind kind)
         var body = Body();
         if (body.Operation is CopyDatabaseOperation && !Waits)
         {
-            throw StrictJson.Bad("A template cannot be copied with \"wait\": false. Nothing was done; omit that.");
+            throw StrictJson.Bad("A template cannot be copied with \"wait\": false. Nothing was done; omit \"wait\".");
         }
 
         return body with

@@ -92,8 +92,8 @@ internal static class ClusterDiagnosis
                 nodes,
                 n => DescribeLag(status, nodes, n),
                 "All nodes are up to date.",
-                "Its local reads return old data. Wait if it has just started or executes a long write; otherwise, its processor, "
-                    + "disk or network is too slow."
+                "Local reads on a lagging node return stale data. Wait if the node has just started or is executing a long write; "
+                    + "otherwise, its CPU, disk or network is too slow."
             ),
             Versions(nodes),
             .. Unavailable(nodes),
@@ -103,9 +103,9 @@ internal static class ClusterDiagnosis
                 DescribeData,
                 "No differences between the replicas are known.",
                 nodes.Any(n => n.Repair is not null)
-                    ? "Wait if a copy is on its way. Otherwise start the nodes that are down; choose a node's data with "
-                        + "distdb verify --keep; or restore or drop a database that no node has."
-                    : "Run distdb verify --repair. Without a majority, choose a node's data with distdb verify --keep."
+                    ? "If a copy is being transferred, wait for it. Otherwise, start the nodes that are down, or choose which node's "
+                        + "data to keep with distdb verify --keep. If no node has the database, restore or drop it."
+                    : "Run distdb verify --repair. If no majority agrees, choose which node's data to keep with distdb verify --keep."
             ),
             .. Alarms(nodes),
         ];
@@ -130,7 +130,7 @@ internal static class ClusterDiagnosis
                         ? $"has a write-ahead log of {DiskRoom.Format(bytes)}"
                         : null,
                 "No write-ahead log is unusually large.",
-                "This is normal during a long write, read or backup. Otherwise, end other programs that have the node's files open."
+                "This is normal during a long write, read or backup. Otherwise, stop other programs that have the node's files open."
             ),
             .. DiskSpeed(nodes),
             Check(
@@ -141,7 +141,7 @@ internal static class ClusterDiagnosis
                         ? $"has {open} open files of at most {max}"
                         : null,
                 "No node is near its limit.",
-                "Raise the limit with ulimit -n, or LimitNOFILE= in the service."
+                "Raise the limit with ulimit -n, or LimitNOFILE= in the systemd unit."
             ),
             .. Certificates(nodes),
             Check(
@@ -169,8 +169,8 @@ internal static class ClusterDiagnosis
                 n =>
                     n.Outbox is { } o ? $"has offline writes that are not committed: {o.Waiting} waiting, {o.Conflicts} in conflict" : null,
                 "No offline writes are waiting.",
-                "They exist only on that node. It submits waiting writes by itself; retry or discard conflicts on the Outbox page, or "
-                    + "with distdb outbox --url."
+                "These writes exist only on that node, which submits waiting writes automatically; retry or discard conflicts on the "
+                    + "Outbox page, or with distdb outbox --url."
             ),
         ];
     }
@@ -180,12 +180,12 @@ internal static class ClusterDiagnosis
     {
         var moves = status.Nodes.Where(n => n.Reachable).Select(n => n.Status).MaxBy(n => n?.AppliedIndex)?.Moves ?? [];
         return moves.Count == 0
-            ? new("moves", Ok: true, "No move of a database is unfinished.", null)
+            ? new("moves", Ok: true, "There are no unfinished database moves.", null)
             : Diagnosis.Of(
                 ProblemKind.MoveUnfinished,
                 string.Join(' ', moves.Take(NamedDatabasesMax).Select(Describe))
                     + (moves.Count > NamedDatabasesMax ? " There are more." : ""),
-                "Unless distdb move is still running, run it again, or with --cancel."
+                "If distdb move is no longer running, run it again to finish the move, or add --cancel to undo it."
                     + (moves.Any(m => m.State == MoveAnswer.Moved) ? " If the target is lost, use --take-back." : "")
             );
 
@@ -193,7 +193,7 @@ internal static class ClusterDiagnosis
             move.State switch
             {
                 MoveAnswer.Leaving => $"\"{move.Database}\" is being moved to {move.Address}, and accepts no writes.",
-                MoveAnswer.Moved => $"\"{move.Database}\" has left for {move.Address}, which may not serve it yet.",
+                MoveAnswer.Moved => $"\"{move.Database}\" has been handed over to {move.Address}, which may not serve it yet.",
                 _ => $"\"{move.Database}\" is being moved to this cluster, and serves no requests yet.",
             };
     }
@@ -215,9 +215,10 @@ internal static class ClusterDiagnosis
             ProblemKind.NoMajority,
             $"Only {votingCount} of {voters.Count} voters are available, and writes need {needed}.{lost}",
             voters.Count - empty.Count >= needed
-                    ? "Start the voters that are down. If they will never return, make a new cluster from a survivor with distdb recover."
+                    ? "Start the voters that are down. If they will never return, create a new cluster from a "
+                        + "surviving node with distdb recover."
                 : voters.Count == 2 ? $"Start node {empty[0].Id} once with --rebuild."
-                : "The majority is lost for good. Make a new cluster from a survivor with distdb recover; see docs/runbook.md."
+                : "The quorum is permanently lost. Create a new cluster from a surviving node with distdb recover; see docs/runbook.md."
         );
     }
 
@@ -236,7 +237,7 @@ internal static class ClusterDiagnosis
         {
             return Diagnosis.Of(
                 ProblemKind.RestoreUnfinished,
-                "All nodes run, but the cluster has not been restored from its backup (--restore-from).",
+                "All nodes are running, but the cluster has not been restored from its backup (--restore-from).",
                 $"The log of node {status.Master} shows the progress, or why the restore fails. It is retried automatically."
             );
         }
@@ -260,8 +261,8 @@ internal static class ClusterDiagnosis
                 ProblemKind.NodesNotJoined,
                 $"The cluster was formed with a smaller <n>, and these nodes have not joined: {string.Join(", ", ids)}. They have no copy "
                     + "of the data.",
-                "Start them with empty data directories, or restart the other nodes with the earlier <n>. If they run already, they have "
-                    + "probably formed another cluster; start each of them once with --rebuild."
+                "Start them with empty data directories, or restart the other nodes with the earlier <n>. If the missing nodes are "
+                    + "already running, they have probably formed another cluster; start each of them once with --rebuild."
             );
         }
     }
@@ -279,8 +280,8 @@ internal static class ClusterDiagnosis
         {
             yield return Diagnosis.Of(
                 ProblemKind.DatabaseUnavailable,
-                $"No running node has a good file of {string.Join(", ", names.Select(name => $"\"{name}\""))}.",
-                "Start the nodes that are down, because one may have a good file. Otherwise, restore the database from a backup."
+                $"No running node has an intact copy of {string.Join(", ", names.Select(name => $"\"{name}\""))}.",
+                "Start the nodes that are down, because one of them may have an intact copy. Otherwise, restore the database from a backup."
             );
         }
     }
@@ -290,7 +291,8 @@ internal static class ClusterDiagnosis
     {
         const string Good = "All nodes have enough free space.";
         var advice =
-            "Delete rows, drop tables or databases, or add disk space. A node needs its reserve, and room for a copy of all databases."
+            "Delete rows, drop tables or databases, or add disk space. A node needs enough free space for its reserve and for "
+            + "a copy of all databases."
             + (
                 nodes.Any(n => n.Machine?.DiskKeptBytes > 0)
                     ? " If backups and the archive have taken the space, deleting data does not help; restart with a lower --backup-keep."
@@ -306,11 +308,12 @@ internal static class ClusterDiagnosis
             node.Machine switch
             {
                 { IsDiskStalled: true, DiskFreeBytes: var free } =>
-                    $"waits for room on its disk, which has {DiskRoom.Format(free ?? 0)} free",
+                    $"is waiting for space on its disk, which has {DiskRoom.Format(free ?? 0)} free",
                 { DiskFreeBytes: { } free } when free <= node.Machine.DiskReserveBytes =>
-                    $"has only {DiskRoom.Format(free)} free, and no room for writes that add data",
+                    $"has only {DiskRoom.Format(free)} free, which is not enough for writes that add data",
                 { DiskFreeBytes: { } free } when free <= node.Machine.DiskReserveBytes + node.Machine.DiskKeptBytes =>
-                    $"has only {DiskRoom.Format(free)} free, which its next backup needs, because its archive has taken the rest",
+                    $"has only {DiskRoom.Format(free)} free, which is reserved for its next backup, because its archive uses "
+                        + "the rest of the disk",
                 _ => null,
             };
 
@@ -331,14 +334,14 @@ internal static class ClusterDiagnosis
                         ? Text($"needs {ms:0} ms to sync its log")
                         : null,
                 "All disks are fast enough.",
-                "Writes wait for this. Use a local SSD, and no other programs that write much."
+                "Every write waits for this sync. Use a local SSD, and keep other write-heavy programs off that disk."
             ),
             Check(
                 ProblemKind.DiskHanging,
                 nodes,
                 n => n.Machine is { IsDiskHanging: true } ? "has a disk that hangs" : null,
                 good: "",
-                "Check that disk and the kernel's log. The node continues by itself if the disk does; otherwise replace the disk."
+                "Check that disk and the kernel log. The node resumes automatically if the disk recovers; otherwise, replace the disk."
             )
         );
 
@@ -374,7 +377,7 @@ internal static class ClusterDiagnosis
             ? Diagnosis.Of(
                 ProblemKind.LogTimeAhead,
                 Text($"The log's time is {seconds:0} s ahead of the clocks. ")
-                    + "So CURRENT_TIMESTAMP is wrong, and you cannot restore to a recent time.",
+                    + "As a result, CURRENT_TIMESTAMP is wrong, and you cannot restore to a recent time.",
                 "Correct the clocks if they are behind. Otherwise, run distdb reset-time."
             )
             : new("clocks", Ok: true, "", null);
@@ -417,7 +420,8 @@ internal static class ClusterDiagnosis
             return Diagnosis.Of(
                 ProblemKind.UpgradeIncomplete,
                 $"The upgrade to version {versions[0]} is not complete, because {obstacle}.",
-                "Do that when you no longer need a downgrade. Until then, some checks and features of this version are off."
+                "Complete the upgrade when you no longer need to be able to downgrade. Until then, some checks and features of this "
+                    + "version are disabled."
             );
         }
 
@@ -426,7 +430,7 @@ internal static class ClusterDiagnosis
             : Diagnosis.Of(
                 ProblemKind.VersionsDiffer,
                 $"The nodes have the versions {string.Join(" and ", versions)}.",
-                "Install the newest on all nodes."
+                "Install the newest version on all nodes."
             );
     }
 
@@ -441,11 +445,11 @@ internal static class ClusterDiagnosis
             select $"{option.Key} is {string.Join(", and ", values)}."
         ).ToList();
         return differences.Count == 0
-            ? new("settings", Ok: true, "The settings that must be equal are equal.", null)
+            ? new("settings", Ok: true, "All settings that must match are the same on all nodes.", null)
             : Diagnosis.Of(
                 ProblemKind.SettingsDiffer,
                 string.Join(' ', differences),
-                "Restart the nodes with the same values. If one had no backup key, its backups and archive files are not encrypted."
+                "Restart the nodes with the same values. If a node had no backup key, its backups and archive files are not encrypted."
             );
 
         static string Describe(IGrouping<string, int> ids) => $"{ids.Key} on node{(ids.Count() > 1 ? "s" : "")} {string.Join(", ", ids)}";
@@ -468,13 +472,13 @@ internal static class ClusterDiagnosis
             ? Diagnosis.Of(
                 ProblemKind.TooManyTokens,
                 Text($"The cluster has {count} valid tokens, and refuses more than {TokenTable.CountMax}."),
-                "Revoke those that distdb token list shows as unused, and let new ones expire."
+                "Revoke the tokens that distdb token list shows as unused, and create new tokens with --expires."
             )
         : nodes.Select(n => n.Machine).Where(m => m?.TokenExpiresAt - m?.Time < _validityMin).Min(m => m!.TokenExpiresAt) is { } end
             ? Diagnosis.Of(
                 ProblemKind.TokenExpiring,
                 Text($"A token expires at {end.UtcDateTime:u}."),
-                "Find it with distdb token list, and give its clients a new one."
+                "Find the token with distdb token list, and give its clients a new token."
             )
         : new("tokens", Ok: true, "No token expires within a week.", null);
 
@@ -486,7 +490,8 @@ internal static class ClusterDiagnosis
                 Diagnosis.Of(
                     ProblemKind.NoBackups,
                     "No backups are scheduled.",
-                    "Replicas do not help after a wrong DELETE, because all execute it. Start the nodes with --backup-to and --archive."
+                    "Replication does not protect you from an accidental DELETE, because every replica executes it. Start the nodes "
+                        + "with --backup-to and --archive."
                 ),
             ]
             : ScheduledBackups(nodes);
@@ -539,8 +544,8 @@ internal static class ClusterDiagnosis
                         ? $"reports damaged files in {backups.Target}, for {string.Join(", ", names)}"
                         : null,
                 good: "",
-                "The newest backup does not use them. Check the storage, and run distdb backup --check to see which earlier points can "
-                    + "still be restored. This warning ends after a day."
+                "The newest backup does not use the damaged files. Check the storage, and run distdb backup --check to see which "
+                    + "earlier points can still be restored. This warning clears after a day."
             ),
             Check(
                 ProblemKind.BackupTargetShared,
@@ -611,14 +616,15 @@ internal static class ClusterDiagnosis
         // A marked file can lack acknowledged writes.
         var unmarked = nodes.FirstOrDefault(n => n.Suffrage == "voter" && n.Repair?.Databases.Contains(alarm.Database) != true);
         var choice = unmarked is null
-            ? "No voter that can be reached has an unmarked file, so each may lack acknowledged writes: "
-                + $"distdb verify --keep <node> --database {alarm.Database}"
-            : $"Node {unmarked.Id} has an unmarked file: distdb verify --keep {unmarked.Id} --database {alarm.Database}";
+            ? "The files of all reachable voters are marked as suspect, so each may be missing acknowledged writes: distdb verify "
+                + $"--keep <node> --database {alarm.Database}"
+            : $"Node {unmarked.Id} has a file that is not marked as suspect: distdb verify "
+                + $"--keep {unmarked.Id} --database {alarm.Database}";
         return Diagnosis.Of(
             ProblemKind.Alarm,
             $"The replicas of \"{alarm.Database}\" differ, so it refuses writes and strong reads. {alarm.Reason}",
-            "Start the voters that are down, which may end the alarm. Otherwise stop the write that is not deterministic, and compare the "
-                + $"rows with distdb show-all. Then restore or drop the database, or choose one node's file. {choice}"
+            "Start the voters that are down, which may clear the alarm. Otherwise stop the write that is not deterministic, and compare "
+                + $"the rows with distdb show-all. Then restore or drop the database, or choose which node's file to keep. {choice}"
         );
     }
 

@@ -22,7 +22,7 @@ internal sealed record ClusterSummary(
     {
         if (status.Nodes.Count == 0)
         {
-            return new(status, [], $"Node {status.Node} is joining, and does not know the members yet. Ask another node.", IsGood: false);
+            return new(status, [], $"Node {status.Node} is joining, and does not know the members yet. Query another node.", IsGood: false);
         }
 
         var nodes = status.Nodes.OrderBy(node => node.Id).Select(node => (node, HealthOf(node))).ToArray();

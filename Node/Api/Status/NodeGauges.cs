@@ -112,7 +112,7 @@ internal sealed class NodeGauges
             "distdb.staleness",
             () => Picture.StalenessMs is { } ms ? [new(ms / 1000.0)] : [],
             "s",
-            "How old this node's data can be; absent if it has not been up to date since its start."
+            "Maximum staleness of this node's data; absent if the node has not caught up since it started."
         );
         Counter("distdb.applied.writes", "{write}", "Client writes applied, from all nodes.", () => Picture.Counters.Writes);
         Counter("distdb.applied.batches", "{entry}", "Log entries with client writes applied.", () => Picture.Counters.Batches);

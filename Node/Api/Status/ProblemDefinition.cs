@@ -81,7 +81,13 @@ internal sealed record ProblemDefinition(ProblemKind Kind, string Check, Severit
         new(ProblemKind.NodeUnavailable, "nodes", Critical, "Not all nodes are available", "a-node-is-down"),
         new(ProblemKind.NodeRepairing, "nodes", Error, "A node is repairing or copying databases", "a-database-file-is-damaged"),
         new(ProblemKind.NodesNotJoined, "members", Error, "The cluster has fewer members than intended", "nodes-have-not-joined"),
-        new(ProblemKind.RestoreUnfinished, "nodes", Critical, "The cluster waits for its backup", "a-restore-does-not-finish"),
+        new(
+            ProblemKind.RestoreUnfinished,
+            "nodes",
+            Critical,
+            "The cluster is waiting to be restored from its backup",
+            "a-restore-does-not-finish"
+        ),
         new(ProblemKind.NoMajority, "majority", Critical, "There is no majority", "no-majority"),
         new(ProblemKind.MasterDown, "master", Error, "The master is down", "the-master-is-down"),
         new(ProblemKind.WritesBlocked, "writes", Error, "Writes are blocked", "writes-are-blocked"),
@@ -89,7 +95,7 @@ internal sealed record ProblemDefinition(ProblemKind Kind, string Check, Severit
         new(ProblemKind.NodeBehind, "lag", Error, "A node is behind", "the-node-is-slow-to-catch-up"),
         new(ProblemKind.VersionsDiffer, "versions", Error, "Versions differ", Differences),
         new(ProblemKind.UpgradeIncomplete, "versions", Warning, "An upgrade is not complete", Differences),
-        new(ProblemKind.DatabaseUnavailable, "data", Critical, "No node has a good file of a database", "no-node-has-a-good-file"),
+        new(ProblemKind.DatabaseUnavailable, "data", Critical, "No node has an intact copy of a database", "no-node-has-a-good-file"),
         new(ProblemKind.ReplicasDiffer, "data", Error, "Replicas differ or are incomplete", "a-database-file-is-damaged"),
         new(ProblemKind.Alarm, "alarm", Critical, "A database refuses writes, because its replicas differ", "nodes-disagree"),
         new(ProblemKind.ClocksDiffer, "clocks", Error, "Clocks differ", "clocks-are-wrong"),

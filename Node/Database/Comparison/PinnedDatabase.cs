@@ -213,8 +213,8 @@ internal sealed class PinnedDatabase : IDisposable
     /// <summary>The error for readers of a snapshot that was closed.</summary>
     internal static StorageFailedException Closed(string name) =>
         new(
-            $"The database \"{name}\" was closed during a read, because it is dropped or replaced, its write-ahead log threatens to fill "
-                + "the disk, or this node stops or changes to another version of SQLite. Try again.",
+            $"The database \"{name}\" was closed during a read, because it is being dropped or replaced, its write-ahead log is about to "
+                + "fill the disk, or this node is stopping or switching to another version of SQLite. Try again.",
             SqliteErrors.Interrupt
         );
 

@@ -320,7 +320,7 @@ internal sealed class PinnedDatabases(
             return lease.AppliedIndex <= Index
                 ? new(PinnedDatabase.Open(name, databases.PathOf(name), lease.AppliedIndex, databases.Options), lease)
                 : throw new StorageFailedException(
-                    $"The database \"{name}\" is ahead of the others until this node has caught up. Try again in a moment.",
+                    $"The database \"{name}\" is ahead of the other databases until this node has caught up. Try again in a moment.",
                     SqliteErrors.Busy
                 );
         }

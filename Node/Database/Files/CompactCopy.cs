@@ -12,7 +12,7 @@ namespace DistDb.Node.Database.Files;
 internal static class CompactCopy
 {
     /// <summary>Why <see cref="TryWrite"/> has returned false, as a sentence.</summary>
-    public const string Uncopyable = "SQLite cannot create its schema again, or needs too much time or memory to copy its rows.";
+    public const string Uncopyable = "SQLite cannot recreate its schema, or needs too much time or memory to copy its rows.";
 
     private const string CopySequences = """
         CREATE TABLE copy.sqlite_sequence(name,seq);

@@ -63,7 +63,7 @@ internal static class DatabaseFile
 
     /// <summary>The error for a file that lacks an entry which it once had on disk.</summary>
     public static StorageFailedException TooOld(string path, long index) =>
-        Damaged(path, $"it lacks entry {index}, so another program has truncated it or put an older copy there");
+        Damaged(path, $"it does not contain entry {index}, so another program has truncated it or replaced it with an older copy");
 
     /// <summary>Whether a database's file exists, or one of SQLite's files next to it.</summary>
     public static bool HasAnyPart(string path) => _suffixes.Any(suffix => File.Exists(path + suffix));

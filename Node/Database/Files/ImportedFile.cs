@@ -59,8 +59,8 @@ internal sealed class ImportedFile
         (_path, _extensions, _warnings, _backup) = (path, extensions, warnings, BackupFile.Describe(path));
 
     private static string OtherValues =>
-        $"SQLite {SqliteLibrary.Bundled.Version} may compute other values than the version that wrote the file. "
-        + "Correct the rows or the schema.";
+        $"SQLite {SqliteLibrary.Bundled.Version} may compute different values than the version that wrote the file. Correct "
+        + "the rows or the schema.";
 
     /// <summary>Checks a file and prepares it.</summary>
     /// <param name="path">The file, which is changed.</param>
@@ -177,7 +177,7 @@ internal sealed class ImportedFile
                     {
                         _warnings.Add(
                             $"The pages of this database have no checksums. {CompactCopy.Uncopyable} To add them, correct the schema, "
-                                + "make a backup, and restore that."
+                                + "make a backup, and restore the backup."
                         );
                     }
 
@@ -428,10 +428,9 @@ internal sealed class ImportedFile
             ? null
             : new(
                 FailureCode.BadRequest,
-                $"{reason} Nothing was changed. Import an SQL dump instead, unless a text contains the character NUL, at which sqlite3 "
-                    + "may cut it off. This command creates the dump: "
-                    + $"sqlite3 FILE \".dump --preserve-rowids\""
-                    + $"{(header is { UserVersion: 0, ApplicationId: 0 } ? "" : settings)} > dump.sql"
+                $"{reason} Nothing was changed. Import an SQL dump instead, unless a string contains a NUL character, where sqlite3 may "
+                    + "truncate it. This command creates the dump: sqlite3 FILE \".dump "
+                    + $"--preserve-rowids\"{(header is { UserVersion: 0, ApplicationId: 0 } ? "" : settings)} > dump.sql"
             );
     }
 

@@ -43,7 +43,8 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
         {
             return new(
                 FailureCode.Repairing,
-                $"The leader waits for a copy of the database \"{load.Name}\". Nothing was changed; try again in a moment. If no node has "
+                $"The leader is waiting for a copy of the database \"{load.Name}\". Nothing was changed; try again in a "
+                    + "moment. If no node has "
                     + (load.Replaces ? "a good copy, start or remove the voters that are down." : "a good copy, set \"replace\".")
             );
         }
@@ -103,7 +104,9 @@ internal sealed class StagedFileLoader(DatabaseCache databases, DatabaseList lis
         // Closing does a checkpoint too, but ignores errors.
         if (writer.Checkpoint() is null)
         {
-            throw new IOException($"Another program has opened {draft}. The database is unchanged; end it, then start the node again.");
+            throw new IOException(
+                $"Another program has opened {draft}. The database is unchanged; stop that program, then start the node again."
+            );
         }
     }
 }

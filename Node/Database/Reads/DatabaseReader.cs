@@ -341,8 +341,8 @@ internal sealed class DatabaseReader : IDisposable
             null => null,
             { } max when rows.Count > max => new(
                 FailureCode.TooLarge,
-                $"The result has more than {max} rows, which is the request's \"max_rows\". Narrow it with WHERE, "
-                    + "or read it in parts with ORDER BY and LIMIT."
+                $"The result has more than {max} rows, which is the limit set by \"max_rows\". Narrow it with WHERE, or read it in parts "
+                    + "with ORDER BY and LIMIT."
             ),
             _ when rows.Bytes > _resultBytesMax => new(
                 FailureCode.TooLarge,

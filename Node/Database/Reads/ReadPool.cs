@@ -62,8 +62,8 @@ internal sealed class ReadPool : IDisposable
     public Failure Busy =>
         new(
             FailureCode.Overloaded,
-            $"All {_options.ReaderCount} readers of this database or token were busy until the time limit (--readers), or all of this "
-                + "node; try again, or use another node."
+            $"All {_options.ReaderCount} readers of this database or token were busy until the time limit (--readers), or all readers of "
+                + "this node were; try again, or use another node."
         );
 
     /// <summary>
@@ -84,8 +84,8 @@ internal sealed class ReadPool : IDisposable
     public static Failure Outdated { get; } =
         new(
             FailureCode.Overloaded,
-            "The read was ended, because so much was written to the database beside running reads that its write-ahead log became too "
-                + "large. Nothing was changed; begin it again, or read less at a time."
+            "The read was aborted, because the database's write-ahead log grew too large while reads were running. Nothing was changed; "
+                + "begin it again, or read less at a time."
         );
 
     /// <summary>

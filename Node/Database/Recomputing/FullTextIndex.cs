@@ -81,8 +81,8 @@ internal sealed class FullTextIndex
         }
 
         Run("rebuild");
-        return $"The full-text index {Name} did not match {SqlName.Quote(content)}, and was rebuilt. "
-            + "If the application changes the text before it adds it, fill the index again.";
+        return $"The full-text index {Name} did not match {SqlName.Quote(content)}, and was rebuilt. If the application changes the text "
+            + "before indexing it, repopulate the index.";
     }
 
     /// <summary>Whether an indexed column is generated, or has a real whose text was different with the former 15 digits.</summary>
@@ -112,8 +112,8 @@ internal sealed class FullTextIndex
         );
 
     private string NotRebuilt(string reason) =>
-        $"The full-text index {Name} was not rebuilt ({reason}). "
-        + "If another version of SQLite has added real numbers or computed text to it, fill it again.";
+        $"The full-text index {Name} was not rebuilt ({reason}). If another version of SQLite has added real numbers or computed text to "
+        + "it, repopulate the index.";
 
     private bool IsOrdinaryTable(string name) =>
         Exists("SELECT 1 FROM main.sqlite_master WHERE name = ?1 COLLATE NOCASE AND type = 'table' AND rootpage <> 0", name);

@@ -64,7 +64,8 @@ internal sealed class StoredValues(Connection connection, string table, List<str
 
     private string DescribeChange(Column column) =>
         $"The stored generated column {column.Name} of the table {SqlName.Quote(table)} was recomputed with SQLite "
-        + $"{connection.Library.Version}, and has other values than in the file{finder.ListRowsAt(column.Changed)}. Check these rows.";
+        + $"{connection.Library.Version}, and its values differ from those in "
+        + $"the file{finder.ListRowsAt(column.Changed)}. Check these rows.";
 
     /// <summary>A column's quoted name, and the positions of the first rows in which it has become NULL, or another value.</summary>
     private sealed record Column(string Name, List<long> Lost, List<long> Changed);

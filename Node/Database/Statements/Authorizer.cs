@@ -180,7 +180,7 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
         if (_preparing && ChangedTableOf(action, first, second) is var changed && IsUndeclaredShadow(changed))
         {
             // The extension itself compiles its statements during execution.
-            return Refuse($"The name \"{Text(changed)}\" is reserved for an inner table of sqlite-vec; change its virtual table instead.");
+            return Refuse($"The name \"{Text(changed)}\" is reserved for a shadow table of sqlite-vec; modify its virtual table instead.");
         }
 
         switch (action)
@@ -367,8 +367,8 @@ internal sealed class Authorizer(bool forWrites, SqliteExtensions extensions)
     private string? FindReadRefusal(ReadOnlySpan<byte> table, ReadOnlySpan<byte> schema, bool isIndirect) =>
         IsInternal(table) ? InternalRefusal
         : IsInWrite && ReadsStoredSchema(table, schema, isIndirect)
-            ? "A write cannot read sqlite_master through a view, a trigger, a virtual table or IN: it would see internal tables, "
-                + "and have another result in a restore. Nothing was changed; select FROM sqlite_master in the statement itself, "
+            ? "A write cannot read sqlite_master through a view, a trigger, a virtual table or IN: it would see internal tables, and "
+                + "have a different result during a restore. Nothing was changed; select FROM sqlite_master in the statement itself, "
                 + "for example to copy its rows into an ordinary table."
         : IsInWrite && StartsWith(table, "pragma_"u8) && !IsAlterTableCheck(table)
             ? $"The table \"{Text(table)}\" cannot be read in a write: its content may differ between replicas. "

@@ -35,10 +35,9 @@ internal static partial class SqlAdvice
             var detail when TooManyParameters().IsMatch(detail) => failure with
             {
                 Detail =
-                    $"{detail}. A statement can have {connection.ParameterCountMax} parameters. "
-                    + "Send a list as one parameter in JSON: a IN (SELECT value FROM json_each(?)). Insert many rows "
-                    + "with several statements "
-                    + "in \"transaction\".",
+                    $"{detail}. A statement can have at most {connection.ParameterCountMax} parameters. Send a list as one JSON "
+                    + "parameter: a IN (SELECT value FROM json_each(?)). Insert many rows with "
+                    + "several statements in \"transaction\".",
             },
             var detail when InternalTable().IsMatch(detail) => failure with
             {

@@ -75,9 +75,9 @@ internal static class SqliteErrors
     public static Failure Interrupted { get; } =
         new(
             FailureCode.Timeout,
-            "The statement exceeded its time limit and was stopped. To raise the limit, set \"timeout_ms\" in the request, CommandTimeout "
-                + "in .NET, or --timeout of the shell. More than the node's --timeout requires the role admin, or schema for all "
-                + "databases. An index may also help.",
+            "The statement exceeded its time limit and was stopped. To raise the limit, set \"timeout_ms\" in the request, "
+                + "CommandTimeout in .NET, or --timeout of the shell. A limit above the node's --timeout requires the role admin, or "
+                + "the role schema for all databases. An index may also help.",
             Interrupt
         );
 

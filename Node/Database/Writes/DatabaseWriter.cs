@@ -624,9 +624,9 @@ internal sealed class DatabaseWriter : IDisposable
         new(
             FailureCode.SqlError,
             e.IsOfChecksum
-                ? $"The database \"{System.IO.Path.GetFileNameWithoutExtension(e.Path)}\" is damaged: {e.Reason}. Nothing was changed, and "
-                    + "statements that do not need that page still work. If another node has a good copy, start it, and try again when it "
-                    + "has repaired this one. Otherwise restore the database from a backup; see distdb doctor."
+                ? $"The database \"{System.IO.Path.GetFileNameWithoutExtension(e.Path)}\" is damaged: {e.Reason}. Nothing was changed, "
+                    + "and statements that do not need that page still work. If another node has an intact copy, start that node, and "
+                    + "try again after the repair. Otherwise restore the database from a backup; see distdb doctor."
                 : $"SQLite reports that the database is damaged ({e.Reason}). Nothing was changed. The nodes check their files and replace "
                     + "bad copies: try again in a moment. If the error persists, the schema may be the cause, such as a foreign key to a "
                     + "virtual table. Otherwise all nodes have the damage: run REINDEX, and if that does not help, restore a backup.",
@@ -918,7 +918,7 @@ internal sealed class DatabaseWriter : IDisposable
                     + $"this node {effect.RowsAffected} rows with last id {effect.LastInsertId}",
             WriteOutcome.Failed { Failure: var failure } =>
                 $"it succeeded on the leader but failed on this node: {failure.Detail.TrimEnd('.')}",
-            _ => "it wrote other rows or definitions than on the leader",
+            _ => "it wrote different rows or definitions than on the leader",
         };
 
         // Without their values, which do not belong into a log file.
@@ -931,7 +931,7 @@ internal sealed class DatabaseWriter : IDisposable
                 .Take(StatementCountMax + 1)
                 .Select((sql, i) => i < StatementCountMax ? sql : "and more"),
         ];
-        return $"Write {ordinal} of entry {_entry.Index} has another result than on the leader: {how}."
+        return $"Write {ordinal} of entry {_entry.Index} has a different result than on the leader: {how}."
             + (statements.Length > 0 ? $" Its SQL: {string.Join(", ", statements)}." : "")
             + (write.Command.Token is { } token ? $" It was sent with the token \"{token}\"." : "");
     }

@@ -49,8 +49,8 @@ internal sealed class DeterminismGuard(Connection connection, WriterSchema schem
         return RandomColumnNames.FindUsed(connection, statement) is { } name
             ? new(
                 FailureCode.Forbidden,
-                $"The column name \"{name}\" is not available in writes: SQLite has chosen its number at random, so each replica has "
-                    + "another one. Give the columns of the view unique names."
+                $"The column name \"{name}\" is not available in writes: SQLite has chosen its number at random, so the name differs "
+                    + "between replicas. Give the columns of the view unique names."
             )
             : null;
     }

@@ -245,8 +245,9 @@ internal sealed class IdempotencyStore(
         new(
             new(
                 FailureCode.Conflict,
-                $"The id \"{command.IdempotencyKey}\" is outdated, because its session has executed number {last}. This request changed "
-                    + "nothing, but an earlier one with this id may have been executed. Send one write of a session at a time."
+                $"The id \"{command.IdempotencyKey}\" is outdated, because its session has already executed write number {last}. This "
+                    + "request changed nothing, but an earlier one with this id may have been executed. Send one write of "
+                    + "a session at a time."
             )
         );
 

@@ -59,7 +59,8 @@ internal sealed class MoveTable(Connection connection)
         {
             MoveState.Leaving => $"is being moved to {move.Address}. Nothing was changed; if 'distdb move' was interrupted, run it again",
             MoveState.Arriving => "is being moved to this cluster. Nothing was changed; if 'distdb move' was interrupted, run it again",
-            MoveState.Moved when exists => $"has moved to {move.Address}. Nothing was changed; run 'distdb move' again to complete that",
+            MoveState.Moved when exists =>
+                $"has moved to {move.Address}. Nothing was changed; run 'distdb move' again to complete the move",
             MoveState.Moved => $"has moved to {move.Address}. Nothing was changed; to use its name here again, run 'distdb move --forget'",
             _ when operation is LoadDatabaseOperation => "already exists at the target. Nothing was changed",
             _ => "is not being moved: the move was cancelled or completed. Nothing was changed",

@@ -68,7 +68,10 @@ internal sealed class OperationExecutor(ClusterState state)
                 state.SetSqlite(fingerprint, entry.Index);
                 return null;
             case CreateDatabaseOperation or DropDatabaseOperation { Move: null } or LoadDatabaseOperation when !rights.MayChangeSchema:
-                return new(FailureCode.NotMaster, "Only the master may create, replace and drop databases; send this to it.");
+                return new(
+                    FailureCode.NotMaster,
+                    "Only the master may create, replace and drop databases; send this statement to the master."
+                );
             case LoadDatabaseOperation { Name: var name, Template: not null } when state.Registry.Contains(name):
                 return Exists(name);
             case LoadDatabaseOperation { Name: var name, Staging: var staging, ForeignKeys: var foreignKeys } load:

@@ -145,14 +145,14 @@ internal sealed class SchemaChange(
             && connection.Authorizer.IsUndeclaredShadow(name)
         )
         {
-            return new(FailureCode.Forbidden, $"The name \"{name}\" is reserved for an inner table of sqlite-vec; choose another one.");
+            return new(FailureCode.Forbidden, $"The name \"{name}\" is reserved for a shadow table of sqlite-vec; choose another name.");
         }
 
         return options.Extensions != SqliteExtensions.None && schema.HasVirtualTables && UsesTableOfExtension()
             ? new(
                 FailureCode.Forbidden,
-                "A foreign key or index cannot refer to a virtual table of an extension, or to its inner tables. Nothing was changed; "
-                    + "remove it."
+                "A foreign key or index cannot refer to a virtual table of an extension, or to its shadow tables. "
+                    + "Nothing was changed; remove it."
             )
             : null;
     }

@@ -82,7 +82,7 @@ internal sealed class TokenTable(Connection connection) : IDisposable
             {
                 return new(
                     FailureCode.Conflict,
-                    $"The token \"{token.Name}\" has the secret of another one. Nothing was done; revoke either."
+                    $"The token \"{token.Name}\" has the same secret as another token. Nothing was done; revoke one of them."
                 );
             }
         }
@@ -115,7 +115,8 @@ internal sealed class TokenTable(Connection connection) : IDisposable
 
             if (stored.Databases.Count > Math.Max(0, GrantCountMax - current.GrantCount))
             {
-                var detail = $"All tokens together may list {GrantCountMax} database names. Nothing was done; revoke some first.";
+                var detail =
+                    $"All tokens together may list at most {GrantCountMax} database names. Nothing was done; revoke some tokens first.";
                 return (stored.Name, new(FailureCode.Conflict, detail));
             }
 

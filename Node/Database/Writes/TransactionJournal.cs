@@ -40,8 +40,8 @@ internal sealed class TransactionJournal(TransactionContext context, Transaction
     internal static Failure PredecessorLost { get; } =
         new(
             FailureCode.TransactionLost,
-            "The transaction shared the write lock with others, and may have seen rows of one whose commit then failed or was not "
-                + "confirmed. It was rolled back; discard what it has read, and run it again from the beginning."
+            "The transaction shared the write lock with other transactions, and may have seen rows from a transaction whose commit then "
+                + "failed or was not confirmed. It was rolled back; discard what it has read, and run it again from the beginning."
         );
 
     /// <summary>Its time and random seed. The time moves on when its statements are repeated after other writes.</summary>

@@ -280,7 +280,8 @@ internal sealed class LocalComparisons(
             {
                 problem(
                     $"The integrity check of the database \"{name}\" ended early, because a generated column or an indexed expression "
-                        + "fails or is too slow. Its rows are still compared. Simplify the expression, so that indexes are checked."
+                        + "fails or is too slow. Its rows are still compared. Simplify the expression so that the "
+                        + "indexes can be checked."
                 );
             }
 

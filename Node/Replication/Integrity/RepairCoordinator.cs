@@ -35,17 +35,18 @@ internal sealed partial class RepairCoordinator(
 )
 {
     /// <summary>The message for operators if there is no other node to copy the content from.</summary>
-    public const string NoDonor = "No other node has a good copy: stop this node and restore its folder from a backup.";
+    public const string NoDonor = "No other node has a good copy: stop this node and restore its directory from a backup.";
 
     /// <summary>The message for operators if a file with a damaged page cannot be replaced.</summary>
     public const string KeepsDamaged =
-        "No node with a good copy can be reached, so this node keeps the file. Statements that need the page fail, and so do backups. "
-        + "Start the other nodes, restore the database from a backup, or import a copy of the file.";
+        "No node with a good copy can be reached, so this node keeps the file. Statements that need the damaged page fail, and so do "
+        + "backups. Start the other nodes, restore the database from a backup, or import a copy of the file.";
 
     /// <summary>The message for operators if the repair has given up.</summary>
     public static readonly string BeyondRepair =
-        $"This node has stopped repairing itself, because {FileHealth.RepairCountMax} copies in a row were bad after their arrival. "
-        + "Check its disk and memory, and whether a SQLite extension computes other results on this machine. Then restart the node.";
+        $"This node has stopped repairing itself, because {FileHealth.RepairCountMax} copies in a row turned out to be bad after they "
+        + "were received. Check its disk and memory, and whether a SQLite extension computes different results on this machine. "
+        + "Then restart the node.";
 
     private readonly ConcurrentDictionary<string, long> _keptAt = [];
 
@@ -135,7 +136,7 @@ internal sealed partial class RepairCoordinator(
             !isWrong || directory.Peers.Count == 0 ? null
             : verdict.Keeper is null
                 ? $"At entry {verdict.ComparedAt}, this node's database \"{name}\" was damaged or differed from the majority's."
-            : $"At entry {entry.Index}, an operator has chosen another node's database \"{name}\".";
+            : $"At entry {entry.Index}, an operator chose to keep another node's copy of the database \"{name}\".";
         if (VerdictOperation.IsOfClients(name))
         {
             databases.Repair(verdict, entry, reason);
@@ -495,14 +496,16 @@ internal sealed partial class RepairCoordinator(
     [LoggerMessage(
         EventId = 445,
         Level = LogLevel.Warning,
-        Message = "This node lacked a file for the restore of \"{Database}\", and rejects requests for it until it has a copy."
+        Message = "This node did not have the file for the restore of \"{Database}\", and rejects requests for that database until "
+            + "it has a copy."
     )]
     private partial void LogMissedRestore(string database);
 
     [LoggerMessage(
         EventId = 475,
         Level = LogLevel.Warning,
-        Message = "This node's database \"{Database}\" is marked, and serves only local reads until a verdict. {Reason}"
+        Message = "This node's database \"{Database}\" is marked as suspect, and serves only local "
+            + "reads until the cluster decides which copy is correct. {Reason}"
     )]
     private partial void LogMarked(string database, string reason);
 

@@ -82,13 +82,13 @@ internal sealed partial class RepairReporter(HealthMonitor health, CopyRequests 
 
         // The file may have become sound since it was listed.
         var difference = file.Mark?.Reason ?? "The file has just been repaired.";
-        return RepairStatus.Of(difference, file.Since, "The file is marked, and serves only local reads until it is repaired.");
+        return RepairStatus.Of(difference, file.Since, "The file is marked as suspect, and serves only local reads until it is repaired.");
     }
 
     [LoggerMessage(
         EventId = 439,
         Level = LogLevel.Warning,
-        Message = "This node lacks {Count} databases, such as \"{Database}\", and has received nothing for 10 s. {Step}"
+        Message = "This node is missing {Count} databases, such as \"{Database}\", and has received nothing for 10 s. {Step}"
     )]
     private partial void LogStalled(int count, string database, string step);
 }

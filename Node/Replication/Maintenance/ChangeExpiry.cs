@@ -91,7 +91,7 @@ internal sealed partial class ChangeExpiry(
     [LoggerMessage(
         EventId = 482,
         Level = LogLevel.Information,
-        Message = "The expired changes of \"{Database}\" were not deleted from its change feed, and will be later: {Reason}"
+        Message = "The expired changes of \"{Database}\" were not deleted from its change feed; the node will try again later: {Reason}"
     )]
     private partial void LogFailed(string database, string reason);
 }

@@ -257,17 +257,17 @@ internal sealed partial class LogArchiving : IDisposable
     [LoggerMessage(
         EventId = 451,
         Level = LogLevel.Warning,
-        Message = "The log archive in {Folder} lacks entries {First} to {Last}, because this node received a snapshot "
-            + "instead. To restore to a later point, use a new backup, or another node's archive."
+        Message = "The log archive in {Folder} is missing entries {First} to {Last}, because this node received a snapshot instead. To "
+            + "restore to a later point, use a new backup, or another node's archive."
     )]
     private partial void LogArchiveGap(string folder, LogIndex first, LogIndex last);
 
     [LoggerMessage(
         EventId = 452,
         Level = LogLevel.Warning,
-        Message = "The log archive in {Folder} cannot be written: {Reason}. No data is lost: the log keeps all entries that "
-            + "are not archived, and grows (now {LogMiB} MiB). Free disk space or check the folder's permissions; to "
-            + "stop archiving, start the node without --archive."
+        Message = "The log archive in {Folder} cannot be written: {Reason}. No data is lost: the log keeps all "
+            + "entries that are not archived, and grows (now {LogMiB} MiB). Free disk space or check the "
+            + "directory's permissions; to stop archiving, start the node without --archive."
     )]
     private partial void LogArchiveFailed(string folder, string reason, long logMiB);
 

@@ -87,14 +87,14 @@ internal sealed partial class ProtocolUpgrade(
     [LoggerMessage(
         EventId = 466,
         Level = LogLevel.Information,
-        Message = "The cluster stays with protocol version {Version} of the previous release, because {Reason} to complete the upgrade."
+        Message = "The cluster stays on protocol version {Version} of the previous release, because {Reason} to complete the upgrade."
     )]
     private partial void LogWaiting(int version, string reason);
 
     [LoggerMessage(
         EventId = 467,
         Level = LogLevel.Warning,
-        Message = "The change to protocol version {Version} was not confirmed, and the leader tries it again if necessary: {Reason}"
+        Message = "The change to protocol version {Version} was not confirmed, and the leader will retry it if necessary: {Reason}"
     )]
     private partial void LogNotChanged(int version, string reason);
 }

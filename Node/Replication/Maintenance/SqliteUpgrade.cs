@@ -107,16 +107,15 @@ internal sealed partial class SqliteUpgrade(
     [LoggerMessage(
         EventId = 461,
         Level = LogLevel.Warning,
-        Message = "All nodes have SQLite {Newest}, but the cluster stays with {Version}, because some rows would violate a "
-            + "constraint. {Violations} "
-            + "Change or delete the rows, or drop the constraint; the change is tried again every minute."
+        Message = "All nodes have SQLite {Newest}, but the cluster stays on {Version}, because some rows would violate a constraint. "
+            + "{Violations} Change or delete the rows, or drop the constraint; the change is tried again every minute."
     )]
     private partial void LogSqliteViolations(string version, string newest, string violations);
 
     [LoggerMessage(
         EventId = 462,
         Level = LogLevel.Warning,
-        Message = "The cluster stays with SQLite {Version} for now, and tries to change to {Newest} again in a minute: {Reason}"
+        Message = "The cluster stays on SQLite {Version} for now, and tries to switch to {Newest} again in a minute: {Reason}"
     )]
     private partial void LogSqliteNotChanged(string version, string newest, string reason);
 

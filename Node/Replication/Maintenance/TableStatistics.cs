@@ -146,7 +146,7 @@ internal sealed partial class TableStatistics(
     [LoggerMessage(
         EventId = 481,
         Level = LogLevel.Information,
-        Message = "The statistics in \"{Database}\" were not updated, and will be later: {Reason}"
+        Message = "The statistics in \"{Database}\" were not updated; the node will try again later: {Reason}"
     )]
     private partial void LogFailed(string database, string reason);
 }

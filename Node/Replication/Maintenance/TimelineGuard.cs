@@ -86,8 +86,8 @@ internal sealed partial class TimelineGuard(
         EventId = 468,
         Level = LogLevel.Warning,
         Message = "{File} contains writes that this cluster does not have. Its nodes probably run on old copies of their data directories. "
-            + "The cluster continues on the new timeline {Timeline}, which leaves {Parent} after entry {Index}. The other writes stay in "
-            + "the backups and the archive; to restore them, add --timeline with the old timeline to distdb restore."
+            + "The cluster continues on the new timeline {Timeline}, which branches from {Parent} after entry {Index}. The other "
+            + "writes stay in the backups and the archive; to restore them, add --timeline with the old timeline to distdb restore."
     )]
     private partial void LogBranched(string file, string timeline, string parent, long index);
 }

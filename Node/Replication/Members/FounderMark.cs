@@ -61,9 +61,10 @@ internal sealed class FounderMark(NodeFolder folder)
             }
 
             var reason =
-                $"This node has founded a new cluster with an empty folder, but node {peer} at {address} has it as a member of an older "
-                + $"one. Its files are kept unchanged in {folder.Path}, with the writes that only the new cluster has. To return to the "
-                + $"older cluster, start this node once with --rebuild --join {address}. To keep the new one, delete {SplitPath}.";
+                $"This node started a new cluster from an empty directory, but node {peer} at {address} lists it as a member of an older "
+                + $"cluster. Its files are kept unchanged in {folder.Path}, with the writes that only the new cluster has. To return "
+                + $"to the older cluster, start this node once with --rebuild --join {address}. To keep the "
+                + $"new one, delete {SplitPath}.";
 
             // Otherwise a service manager would restart the node, and it would accept writes until that peer connects again.
             DurableFile.Write(SplitPath, reason);

@@ -104,8 +104,8 @@ internal sealed class MemberChanges(
         {
             return new(
                 FailureCode.OutcomeUnknown,
-                $"The change was not confirmed in time: {availability.DescribeQuorum()} It may still take effect; "
-                    + "send the request again, this is safe."
+                $"The change was not confirmed in time: {availability.DescribeQuorum()} It may still take effect; you "
+                    + "can safely send the request again."
             );
         }
     }

@@ -50,7 +50,8 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
             ? null
             : new(
                 FailureCode.Conflict,
-                $"This requires that the upgrade to DistDb {BuildVersion.Current} is complete. Nothing was done, because "
+                $"This operation is available only after the upgrade to DistDb {BuildVersion.Current} is complete. Nothing was done, "
+                    + "because "
                     + $"{FindUpgradeObstacle(operation.Protocol) ?? "the leader has not completed it yet; try again in a moment"}."
             );
 
@@ -67,7 +68,7 @@ internal sealed class MemberDirectory(NodeId self, ClusterSettings settings, IPe
             transport.StateOf(node).Identity switch
             {
                 null => $"node {node} is not connected; start or remove that node",
-                var identity when identity.Protocol < protocol => $"node {node} is older; upgrade or remove that node",
+                var identity when identity.Protocol < protocol => $"node {node} runs an older version; upgrade or remove that node",
                 { PostponesUpgrade: true } => Postpones(node),
                 _ => null,
             };

@@ -91,7 +91,7 @@ internal static class MembershipPolicy
         {
             case JoinChange join when current.Removed.TryGetValue(join.Node, out var removed) && removed == join.LogId:
                 return Refuse(
-                    $"Node {join.Node} was removed from this cluster. To add it again, start it with an empty data folder and --join."
+                    $"Node {join.Node} was removed from this cluster. To add it again, start it with an empty data directory and --join."
                 );
             case JoinChange join when member is null:
                 return (current.With(new(join.Node, IsVoter: false, join.LogId, join.Address)), null);
@@ -144,7 +144,8 @@ internal static class MembershipPolicy
                 );
             case AddressChange address when member.Address != address.Address && facts.Advertises(address.Node):
                 return Refuse(
-                    $"Node {address.Node} advertises its address. Nothing was changed; restart the node with another --advertise."
+                    $"Node {address.Node} sets its own address with --advertise. Nothing was changed; restart the node with the new "
+                        + "address in --advertise."
                 );
             case AddressChange address:
                 return (member.Address == address.Address ? current : current.With(member with { Address = address.Address }), null);

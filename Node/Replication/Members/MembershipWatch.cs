@@ -50,7 +50,8 @@ internal sealed partial class MembershipWatch(
     [LoggerMessage(
         EventId = 437,
         Level = LogLevel.Warning,
-        Message = "Node {Peer}, the only other voter, was started with a new log. This node continues alone until that one has caught up."
+        Message = "Node {Peer}, the only other voter, was started with a new log. This node "
+            + "continues alone until the other voter has caught up."
     )]
     private partial void LogContinuesAlone(NodeId peer);
 

@@ -70,7 +70,7 @@ internal sealed class OwnMembership(
     {
         if (IsJoining && raft.Leadership.Leader is null)
         {
-            return "this node waits for the other voters to add it, which needs a majority without it; see their health.";
+            return "this node is waiting for the other voters to add it, which requires a majority without this node; check their health.";
         }
 
         string[] missing = [.. directory.Peers.Where(p => !transport.StateOf(p).IsReachable).Select(p => $"node {p}")];
@@ -82,7 +82,7 @@ internal sealed class OwnMembership(
         var advice =
             withoutLog.Length == 0 || voters.Length - withoutLog.Length >= Quorum.Size(voters.Length) ? ""
             : IsOneOfTwo ? " Start that node once with --rebuild."
-            : " The other voters are no majority, so continue with distdb recover.";
+            : " The other voters do not form a majority, so use distdb recover.";
         return reasons.Count == 0 ? $"{cause}, although all nodes can be reached." : $"{cause}; {string.Join("; ", reasons)}.{advice}";
     }
 

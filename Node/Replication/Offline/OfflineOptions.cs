@@ -40,7 +40,7 @@ internal sealed record OfflineOptions
             .Add(
                 "--continue-after-conflict",
                 SettingGroup.Limits,
-                "Submit later offline writes to a database although an earlier one is a conflict.",
+                "Keep submitting offline writes to a database even if an earlier write is in conflict.",
                 SettingValues.Switch,
                 options => options.ContinuesAfterConflict,
                 (options, value) => options with { ContinuesAfterConflict = value }

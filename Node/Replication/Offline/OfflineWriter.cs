@@ -19,8 +19,8 @@ internal sealed class OfflineWriter(Outbox outbox, OfflineService host, OfflineO
     private static readonly WriteResult.NotDone _schemaChange = new(
         new(
             FailureCode.NoQuorum,
-            "The write changes the schema, which is not possible offline, and this node reaches no majority. Nothing was done; send it "
-                + "again when more nodes are up."
+            "The write changes the schema, which is not possible offline, and this node cannot reach a majority. Nothing was done; send "
+                + "it again when more nodes are up."
         )
     );
 

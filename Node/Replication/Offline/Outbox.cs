@@ -274,8 +274,8 @@ internal sealed class Outbox : IDisposable
                     selected,
                     database,
                     id,
-                    "Waiting writes may be on their way to the cluster. Nothing was done; only conflicts can be discarded, and the writes "
-                        + "behind them once this node has reached a majority. To undo a write, send another one."
+                    "Waiting writes may be on their way to the cluster. Nothing was done; you can discard only conflicts and, once this "
+                        + "node has reached a majority, the writes that they block. To undo a write, send a write that reverses it."
                 );
             }
 
@@ -573,8 +573,8 @@ internal sealed class Outbox : IDisposable
             ? new(FailureCode.Conflict, reason)
             : new(
                 FailureCode.NoSuchWrite,
-                $"This node's outbox has no write {(id is null ? "" : $"\"{id}\" ")}to the database \"{database}\". Nothing was "
-                    + "done. If it is for another database, name that with --database or ?database=. Otherwise, it may have been "
+                $"This node's outbox has no write {(id is null ? "" : $"\"{id}\" ")}to the database \"{database}\". Nothing was done. If "
+                    + "it is for another database, specify that database with --database or ?database=. Otherwise, it may have been "
                     + "committed or discarded."
             );
 

@@ -112,7 +112,7 @@ internal sealed class OutboxFile(string path, Action createFolder) : IDisposable
                 }
             }
 
-            throw new IOException("It is deleted again and again.");
+            throw new IOException("It keeps being deleted.");
         });
 
     public void Dispose()

@@ -26,7 +26,7 @@ internal sealed partial class OutboxSubmitter(
     private static readonly Failure _replaced = new(
         FailureCode.NoSuchDatabase,
         "The write was accepted for an earlier database with this name, or before the cluster was recovered or started from a backup. "
-            + "Check whether the data already has it before you retry it."
+            + "Check whether the database already contains the write before you retry it."
     );
 
     private readonly Dictionary<string, Task> _rounds = [];
@@ -96,8 +96,8 @@ internal sealed partial class OutboxSubmitter(
         {
             // The receipts have not moved, so an attempt whose answer was lost can no longer be found.
             var detail =
-                $"The database \"{database}\" has moved to {address}. Check whether it has the write there, send the write there if "
-                + "not, and discard it here.";
+                $"The database \"{database}\" has moved to {address}. Check whether the write was applied there, and send it there if "
+                + "not. Then discard it here.";
             (failed, failure) = (failed ?? outbox.FindNext(database), failure with { Detail = detail });
         }
 

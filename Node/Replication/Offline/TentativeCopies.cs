@@ -241,8 +241,8 @@ internal sealed class TentativeCopies(
                     ? NodeAvailability.Stopping
                     : new(
                         FailureCode.Timeout,
-                        $"The time limit was reached while this node copied \"{database}\" for offline writes, or executed others. "
-                            + "Nothing was done; try again."
+                        $"The time limit was reached while this node was copying \"{database}\" for offline writes, or executing other "
+                            + "offline writes. Nothing was done; try again."
                     )
             );
         }

@@ -155,8 +155,8 @@ internal sealed class ReadBarrier(
         : IsDoubted(database)
             ? new(
                 FailureCode.Repairing,
-                $"This node's copy of the database \"{database}\" differs from another node's, and waits for a comparison. "
-                    + "Nothing was done; use another node, or try again in a moment."
+                $"This node's copy of the database \"{database}\" differs from another node's, and is waiting to be compared. Nothing "
+                    + "was done; use another node, or try again in a moment."
             )
         : null;
 

@@ -158,7 +158,7 @@ internal sealed class SnapshotSender(
     {
         if (_throttle.IsDue(to.ToString()))
         {
-            problem($"Node {to} could not be sent a snapshot, and will ask again. {error.Message}");
+            problem($"A snapshot could not be sent to node {to}, which will request it again. {error.Message}");
         }
 
         source.OnFailure(error);

@@ -69,27 +69,28 @@ internal sealed class NodeReadiness(
             ReadinessAspect.Membership when availability.IsDraining => "This node is stopping.",
             ReadinessAspect.Leader when raft.Leadership.Leader is null => $"The leader is unknown: {availability.DescribeQuorum()}",
             ReadinessAspect.Leader when raft.LacksMajority =>
-                "This node leads, but cannot commit: too many voters are down, or need a snapshot to catch up.",
+                "This node is the leader, but cannot commit: too many voters are down, or need a snapshot to catch up.",
             ReadinessAspect.Leader when IsLeaderSuspect =>
                 $"The leader, node {raft.Leadership.Leader}, accepts no writes, because its data is suspect; see its status.",
             ReadinessAspect.Membership or ReadinessAspect.Progress when health.IsReplacingAll && !progress.IsReceiving => null,
             ReadinessAspect.Membership when applied.ClusterId == Guid.Empty =>
                 "The cluster has not been formed yet, or this node has not been informed.",
-            ReadinessAspect.Membership when !availability.IsMember => "This node is not a member of the cluster, or not yet.",
+            ReadinessAspect.Membership when !availability.IsMember =>
+                "This node is not a member of the cluster, or has not been added yet.",
             ReadinessAspect.Membership when availability.AwaitsVote =>
-                "This node has no vote yet, so it cannot replace another node. It gets one when it has caught up.",
+                "This node is not a voter yet, so it cannot replace another node. It becomes a voter when it has caught up.",
             ReadinessAspect.Progress => progress.FindProblem() ?? FindLateTrip(),
             ReadinessAspect.Content when IsSuspect => repair.View is { } task ? $"{task.Reason} {task.Step}" : null,
             ReadinessAspect.Content when AwaitsRestore =>
-                $"This node waits for the cluster's data (--restore-from); see the log of node {applied.Rules.Master}.",
+                $"This node is waiting for the cluster's data (--restore-from); see the log of node {applied.Rules.Master}.",
             _ => null,
         };
 
     private string? FindLateTrip() =>
         trips.AreInTime || raft.Leadership.Leader is null
             ? null
-            : $"This node does not get the leader's latest entries within {RoundTrips.DurationMaxMs / 1000} s; its link or disk is too "
-                + "slow, or it has just connected.";
+            : $"This node does not receive the leader's latest entries within {RoundTrips.DurationMaxMs / 1000} s; its link or disk is "
+                + "too slow, or it has just connected.";
 
     private bool IsUsable(string database) => database != DatabaseName.HistoryQuery.Value && health.CanRead(database);
 }

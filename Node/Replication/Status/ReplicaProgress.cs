@@ -42,7 +42,7 @@ internal sealed class ReplicaProgress(
 
         if (disks.Room is { IsStalled: true } room)
         {
-            return $"This node waits for room on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.";
+            return $"This node is waiting for space on its disk, which has {DiskRoom.Format(room.FreeBytes)} free.";
         }
 
         if (receiver.Progress is { } s && !databases.Missing.Contains(s.Database) && !health.Of(s.Database).AwaitsReplacement)
@@ -52,7 +52,7 @@ internal sealed class ReplicaProgress(
 
         return requests.LacksEntries ? "This node has missed entries, and needs a snapshot to catch up."
             : scheduler.Lag >= LagMax ? $"This node has applied entry {position.Applied} of {raft.CommitIndex}."
-            : !catchUp.HasCaughtUp ? "This node has not caught up with the cluster since its start."
+            : !catchUp.HasCaughtUp ? "This node has not caught up with the cluster since it started."
             : null;
     }
 }

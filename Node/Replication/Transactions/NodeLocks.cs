@@ -107,7 +107,7 @@ internal sealed class NodeLocks(
             ? NodeAvailability.Stopping
             : new(
                 FailureCode.NoQuorum,
-                $"The transaction was not begun: {describeQuorum()} Begin it again when more nodes are up. Until then, only reads with "
+                $"The transaction could not begin: {describeQuorum()} Begin it again when more nodes are up. Until then, only reads with "
                     + "the consistency \"local\" work."
             );
 

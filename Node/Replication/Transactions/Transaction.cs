@@ -1170,7 +1170,10 @@ internal sealed class Transaction(
     private static Failure Ended { get; } = new(FailureCode.NoSuchTransaction, "The transaction has ended.");
 
     private static Failure Unanswered { get; } =
-        new(FailureCode.OutcomeUnknown, "The wait for the commit has ended early. Check whether it took effect before you run it again.");
+        new(
+            FailureCode.OutcomeUnknown,
+            "The wait for the commit was interrupted. Check whether the commit took effect before you run the transaction again."
+        );
 
     private static Failure TooManyReads { get; } =
         new(

@@ -93,7 +93,7 @@ internal sealed class TransactionRunner(
     public static Failure Interrupted { get; } =
         new(
             FailureCode.TransactionLost,
-            "The statement was interrupted, because its database is being dropped or replaced, or because the node stops. The "
+            "The statement was interrupted, because its database is being dropped or replaced, or because the node is stopping. The "
                 + "transaction was rolled back; run it again from the beginning."
         );
 

@@ -153,7 +153,7 @@ internal sealed class DatabaseBackups(
 
         if (await barrier.WaitAsync(name, new(isStrong), timeouts.NewDeadline(), cancellationToken) is { } behind)
         {
-            return (null, behind with { Detail = $"No backup was made, because it could lack acknowledged writes. {behind.Detail}" });
+            return (null, behind with { Detail = $"No backup was made, because it could be missing acknowledged writes. {behind.Detail}" });
         }
 
         if (authority.CheckMove(name) is { } moved)

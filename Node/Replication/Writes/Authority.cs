@@ -132,8 +132,8 @@ internal sealed class Authority(AppliedState applied, DatabaseSet databases, Tim
         asOf is not null && databases.CreationOf(database ?? "") > asOf
             ? new(
                 FailureCode.NoSuchDatabase,
-                $"The database \"{database}\" was dropped, and another one has its name now. Nothing was done; to use that one, "
-                    + "begin again with a new request or connection."
+                $"The database \"{database}\" was dropped, and a new database now has the same name. Nothing was done; to use the new "
+                    + "database, start again with a new request or connection."
             )
             : null;
 }

@@ -63,8 +63,8 @@ internal sealed partial class DifferingEntries(
             repair.Stop(
                 name,
                 InternalErrors.IsBug(error)
-                    ? $"A bug in DistDb keeps this node from applying entry {index} to the database \"{name}\" (event 444)."
-                    : $"A damaged page keeps this node from applying entry {index} to the database \"{name}\", which must be restored."
+                    ? $"A bug in DistDb prevents this node from applying entry {index} to the database \"{name}\" (event 444)."
+                    : $"A damaged page prevents this node from applying entry {index} to the database \"{name}\", which must be restored."
             );
         }
     }

@@ -253,8 +253,8 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
             new WriteResult.NotDone(
                 new(
                     FailureCode.OutcomeUnknown,
-                    $"The write is in entry {index}, but this node cannot tell its result, because {cause}. "
-                        + "Read the data on another node. Send the write again only if it has an \"id\"."
+                    $"The write is in entry {index}, but this node cannot determine its result, because {cause}. Read the data on "
+                        + "another node. Send the write again only if it has an \"id\"."
                 )
             )
         );
@@ -708,7 +708,7 @@ internal sealed class PendingWrites(NodeId self, ulong incarnation, WriteOptions
     private static Failure Overloaded() =>
         new(
             FailureCode.Overloaded,
-            "Too many writes are waiting on this node, in total or of this token. This write was not executed; send it again in a moment."
+            "Too many writes are waiting on this node, in total or for this token. This write was not executed; send it again in a moment."
         );
 
     private static Failure BehindLongWrite() =>

@@ -69,7 +69,7 @@ internal sealed class WriteAdmission(
             ),
             { Operation: RepairOperation { Keeper: null } repair } when MayLoseLaterWrite(repair) => new(
                 FailureCode.Conflict,
-                $"The database \"{repair.Name}\" was written after its comparison. Nothing was changed; compare it again."
+                $"The database \"{repair.Name}\" was modified after it was compared. Nothing was changed; compare it again."
             ),
             { Operation: ResetTimeOperation } when clock.LeadMs <= LogTime.LeadMaxMs => new(
                 FailureCode.Conflict,

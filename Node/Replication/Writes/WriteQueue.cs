@@ -155,8 +155,8 @@ internal sealed class WriteQueue(WriteOptions options, TimeProvider time, Action
         {
             verdict = new(
                 FailureCode.Overloaded,
-                "Too many writes are waiting on the leader, in total or of this token. "
-                    + "This write was not executed; send it again in a moment."
+                "Too many writes are waiting on the leader, in total or for this token. This write was not executed; send it "
+                    + "again in a moment."
             );
             _duplicates.Refuse(id, verdict);
             return true;

@@ -428,7 +428,7 @@ internal sealed class WriteScheduler
         {
             return new(
                 FailureCode.Timeout,
-                "The leader does not accept writes to this database, because its copy is being replaced, or waits for a comparison. "
+                "The leader does not accept writes to this database, because its copy is being replaced, or is waiting to be compared. "
                     + "The write was not executed; send it again in a moment."
             );
         }

@@ -47,7 +47,7 @@ for (const [i, db] of clients.entries()) {
 }
 
 await assert.rejects(clients[0].execute('CREATE TABLE notes(doc REFERENCES docs_index(id))'), /cannot refer to a virtual table/);
-await assert.rejects(clients[0].execute('CREATE TABLE notes(doc REFERENCES Docs_Index_rowids(rowid))'), /or to its inner tables/);
+await assert.rejects(clients[0].execute('CREATE TABLE notes(doc REFERENCES Docs_Index_rowids(rowid))'), /or to its shadow tables/);
 
 const verified = await post('/cluster/verify', {});
 assert.equal(verified.outcome, 'equal', JSON.stringify(verified));

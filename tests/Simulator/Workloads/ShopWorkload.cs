@@ -251,7 +251,8 @@ internal sealed class ShopWorkload(RandomCluster cluster) : Workload(cluster)
                 default
             );
         }
-        catch (PointInTimeException e) when (e.Message.Contains("archive lacks", StringComparison.Ordinal) && HasSkippedEntries())
+        catch (PointInTimeException e)
+            when (e.Message.Contains("archive is missing the entries", StringComparison.Ordinal) && HasSkippedEntries())
         {
             Cluster.Count("shop: gap in all archives");
             return;

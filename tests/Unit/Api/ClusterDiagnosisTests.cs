@@ -34,8 +34,8 @@ public sealed class ClusterDiagnosisTests
     {
         ShouldReport(_good with { Time = _now.AddSeconds(-9) }, "clocks", "nodes 1 and 0 differ by 9 s");
         ShouldReport(_good with { DiskFreeBytes = 500 << 20 }, "disk space", "Node 1 has only 500 MiB free");
-        ShouldReport(_good with { DiskFreeBytes = 200 << 20 }, "disk space", "no room for writes that add data");
-        ShouldReport(_good with { IsDiskStalled = true }, "disk space", "Node 1 waits for room");
+        ShouldReport(_good with { DiskFreeBytes = 200 << 20 }, "disk space", "not enough for writes that add data");
+        ShouldReport(_good with { IsDiskStalled = true }, "disk space", "Node 1 is waiting for space");
         ShouldReport(_good with { LargestWalBytes = 370 << 20 }, "write-ahead logs", "Node 1 has a write-ahead log of 370 MiB");
         ShouldReport(_good with { LogSyncMs = 250 }, "disk speed", "Node 1 needs 250 ms");
         ShouldReport(_good with { IsDiskHanging = true }, "disk speed", "Node 1 has a disk that hangs");
@@ -184,7 +184,7 @@ public sealed class ClusterDiagnosisTests
 
     [Theory]
     [InlineData("leaving", "\"shop\" is being moved to http://b, and accepts no writes.", "--cancel")]
-    [InlineData("moved", "\"shop\" has left for http://b, which may not serve it yet.", "--take-back")]
+    [InlineData("moved", "\"shop\" has been handed over to http://b, which may not serve it yet.", "--take-back")]
     [InlineData("arriving", "\"shop\" is being moved to this cluster, and serves no requests yet.", "run it again")]
     public void Unfinished_move_is_reported_to_those_who_may_use_its_database(string state, string detail, string advice)
     {
@@ -201,7 +201,7 @@ public sealed class ClusterDiagnosisTests
     [InlineData("up up down", null)]
     [InlineData("up down down", "Start the voters that are down.")]
     [InlineData("up down empty", "Start the voters that are down.")]
-    [InlineData("up empty empty", "The majority is lost for good.")]
+    [InlineData("up empty empty", "The quorum is permanently lost.")]
     [InlineData("up empty", "Start node 1 once with --rebuild.")]
     public void Lost_majority_is_reported_with_the_way_back(string voters, string? advice)
     {

@@ -53,7 +53,7 @@ public sealed class SqlAdviceTests : IDisposable
         foreach (var sql in (string[])[$"SELECT a FROM t WHERE a IN ({list})", "SELECT a FROM t WHERE a = ?300000"])
         {
             var failure = _database.Query(sql).Should().BeOfType<ReadOutcome.Failed>().Which.Failure;
-            failure.Detail.Should().Contain("json_each(?)").And.MatchRegex("can have [0-9]+ parameters");
+            failure.Detail.Should().Contain("json_each(?)").And.MatchRegex("can have at most [0-9]+ parameters");
         }
 
         var json = SqlValue.From($"[{string.Join(',', values)}]");

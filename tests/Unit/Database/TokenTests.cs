@@ -208,7 +208,7 @@ public sealed class TokenTests : IDisposable
     }
 
     [Theory]
-    [InlineData("reader", "admin", 1, "secret of another one")]
+    [InlineData("reader", "admin", 1, "same secret as another token")]
     [InlineData("reader", "own", 1L << 60, "between the years")]
     [InlineData("two\nlines", "own", 1, "letters, digits")]
     public void A_token_that_comes_with_a_move_is_checked_like_any_other(string name, string secret, long createdMs, string reason)

@@ -46,7 +46,7 @@ public sealed class WriteHashTests
                 .Invoking(e => e.ReplayOn(different.Writer, context))
                 .Should()
                 .Throw<ReplayMismatchException>()
-                .WithMessage($"*other rows or definitions*\"{SqlNormalizer.Normalize(sql)}\"*");
+                .WithMessage($"*different rows or definitions*\"{SqlNormalizer.Normalize(sql)}\"*");
             equal.Writer.Rollback();
             different.Writer.Rollback();
         }

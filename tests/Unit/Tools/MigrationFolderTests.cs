@@ -24,9 +24,9 @@ public sealed class MigrationFolderTests : IDisposable
     [InlineData("99999999999999999999_a.sql", "9*_a.sql does not begin with a number of up to 18 digits*")]
     [InlineData("1_a.sql 2_b.go", "2_b.go has a number, but is neither*")]
     [InlineData("1_a.sql 2_b/up.sql", "2_b has a number, but is neither*")]
-    [InlineData("10_a.up.sql 1_b.down.sql", "1_b.down.sql has no .up.sql file*")]
+    [InlineData("10_a.up.sql 1_b.down.sql", "1_b.down.sql has no matching .up.sql file*")]
     [InlineData("1_a.sql meta/_journal.json", "meta/_journal.json is not a journal of Drizzle*")]
-    [InlineData("notes.txt", "The folder * has no SQL files.*")]
+    [InlineData("notes.txt", "The directory * has no SQL files.*")]
     public void Invalid_names_are_refused(string names, string message)
     {
         Write(names.Split(' '));
@@ -45,8 +45,8 @@ public sealed class MigrationFolderTests : IDisposable
     [Theory]
     [InlineData("0000_a 0001_old", null)]
     [InlineData("0000_a", "*does not list 0001_old.sql*")]
-    [InlineData("0000_a 0001_old 0002_c", "*lists 0002_c.sql, which is not in the folder*")]
-    [InlineData("0001_old 0000_a", "*has another order*")]
+    [InlineData("0000_a 0001_old 0002_c", "*lists 0002_c.sql, which is not in the directory*")]
+    [InlineData("0001_old 0000_a", "*lists the files in a different order*")]
     public void The_files_must_be_those_in_the_journal_of_drizzle_kit_0_31(string tags, string? message)
     {
         Write("0000_a.sql", "0001_old.sql", "meta/_journal.json");
@@ -70,7 +70,7 @@ public sealed class MigrationFolderTests : IDisposable
 
     [Theory]
     [InlineData("SELECT 1;\n-- migrate:up", "a.sql:1: This statement is before the \"up\" section*")]
-    [InlineData("SELECT 1;\n-- +goose Down", "a.sql:2: This \"down\" section follows no*")]
+    [InlineData("SELECT 1;\n-- +goose Down", "a.sql:2: This \"down\" section does not follow*")]
     [InlineData("-- +goose Up\n-- +goose ENVSUB ON", "a.sql:2: This annotation is not supported*")]
     [InlineData("-- +migrate Up\n-- +migrate Down\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
     [InlineData("-- Up\n-- Down Migration (rollback)\nDROP TABLE t", "a.sql:2: *another tool's \"down\" section*")]
@@ -135,8 +135,8 @@ public sealed class MigrationFolderTests : IDisposable
     [InlineData("1 2 3", "", null)]
     [InlineData("1 2 3", "1 2", null)]
     [InlineData("1 2 3", "1 3", "2.sql was added before 3.sql, which was already applied.*")]
-    [InlineData("1 3", "1 2 3", "2.sql was applied, but is not in the folder.*")]
-    [InlineData("1", "1 2", "2.sql was applied, but is not in the folder.*")]
+    [InlineData("1 3", "1 2 3", "2.sql was applied, but is not in the directory.*")]
+    [InlineData("1", "1 2", "2.sql was applied, but is not in the directory.*")]
     [InlineData("1 2", "1 02", "2.sql has changed since it was applied.*")]
     public void A_database_must_have_applied_the_first_files(string files, string applied, string? mismatch)
     {

@@ -160,7 +160,7 @@ public sealed class PeerHandshakeTests
                     ClusterId = Guid.NewGuid(),
                     IsJoining = true,
                 },
-                "start node 1 with an empty data folder"
+                "start node 1 with an empty data directory"
             ),
             "same node" => (_zero with { ClusterId = id, LogId = 18 }, "each node needs a unique id"),
             _ => (_zero with { ClusterId = id }, "this node (0) itself"),

@@ -319,10 +319,10 @@ public sealed class PointInTimeTests : IDisposable
 
         Refusal(backup, PointInTimeTarget.Last)
             .Should()
-            .StartWith("The archive lacks the entries 6 to 7. ")
+            .StartWith("The archive is missing the entries 6 to 7. ")
             .And.Contain("The latest point that can be restored is entry 5 of ");
         Rows(Rebuild(backup, PointInTimeTarget.At(5)).Path).Should().Be(3);
-        Refusal(backup, PointInTimeTarget.Last, "other").Should().StartWith("The archive lacks the entries 3 to 5. ");
+        Refusal(backup, PointInTimeTarget.Last, "other").Should().StartWith("The archive is missing the entries 3 to 5. ");
         Rows(Rebuild(backup, PointInTimeTarget.Last, "other", "archive").Path).Should().Be(10);
     }
 
@@ -427,13 +427,13 @@ public sealed class PointInTimeTests : IDisposable
         var segment = ArchiveSegment.List(Place("archive")).Single().Path;
         Scalar(segment, $"UPDATE entries SET overruled = 77 WHERE idx = {disputed}");
 
-        Refusal(backup, PointInTimeTarget.Last).Should().StartWith($"Entry {disputed} cannot be repeated");
+        Refusal(backup, PointInTimeTarget.Last).Should().StartWith($"Entry {disputed} cannot be replayed");
 
         // It must also be found behind a damaged entry.
         Scalar(segment, $"UPDATE entries SET checksum = 0 WHERE idx = {disputed - 1}");
         Refusal(backup, PointInTimeTarget.Last, "archive", "loser")
             .Should()
-            .StartWith($"Entry {disputed} cannot be repeated")
+            .StartWith($"Entry {disputed} cannot be replayed")
             .And.Contain($"Points up to entry {disputed - 1} can be restored");
     }
 

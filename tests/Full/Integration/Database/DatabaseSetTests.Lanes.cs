@@ -325,7 +325,7 @@ public sealed partial class DatabaseSetTests
         _set.Dispose();
         Restore(old with { Checkpoint = checkpoint }, [name]);
 
-        var error = this.Invoking(_ => Open()).Should().Throw<StorageFailedException>().WithMessage("*lacks entry*").Which;
+        var error = this.Invoking(_ => Open()).Should().Throw<StorageFailedException>().WithMessage("*does not contain entry*").Which;
 
         (error.IsDamage, error.Path).Should().Be((true, PathOf(name)));
         OpenFiles.CountWithPrefix(_folder.FullName).Should().Be(0);

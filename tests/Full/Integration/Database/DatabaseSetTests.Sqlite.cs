@@ -110,7 +110,7 @@ public sealed partial class DatabaseSetTests
         pin.Invoking(p => p.Digest())
             .Should()
             .Throw<StorageFailedException>()
-            .WithMessage("*changes to another version of SQLite*try again*");
+            .WithMessage("*switching to another version of SQLite*try again*");
         using var next = _set.PinNow();
         next.Digest().Should().OnlyContain(d => d.Damage == null);
     }

@@ -80,7 +80,7 @@ public sealed class FailoverTests
         await using var proxy = await FakeNode.StartAsync(1, certificate);
         proxy.Cluster = [master];
         using var connection = await OpenAsync(proxy, authority);
-        var refusal = $"This needs the node at {master.Address}, but the cluster was reached by https.*";
+        var refusal = $"This command needs the node at {master.Address}, but the cluster was reached over https.*";
 
         await connection
             .Awaiting(c => c.SendToMasterAsync(NeedMasterAsync, default))

@@ -210,7 +210,7 @@ public sealed class ShowAllTests
         var result = await cluster.RunAsync("show-all", "--rows");
 
         result.ExitCode.Should().Be(ExitCode.Failure);
-        result.Output.Should().Contain("table t: continuous writes, so the replicas could not be read at the same log index.");
+        result.Output.Should().Contain("table t: the replicas could not be read at the same log index because of continuous writes.");
         result.LastLine.Should().Be("Unable to determine whether the replicas are identical.");
     }
 

@@ -251,7 +251,7 @@ public sealed class PeerTransportTests : IAsyncDisposable
         newcomer.SetPeers([]);
         await newcomer.RunAsync();
         await Wait.UntilAsync("the reason is reported", () =>
-            newcomer.Log.Any(l => l.Contains("start this node with an empty data folder"))
+            newcomer.Log.Any(l => l.Contains("start this node with an empty data directory"))
         );
         zero.Transport.NonMembers.Should().BeEmpty();
     }

@@ -62,7 +62,10 @@ public sealed class AuditTests
         );
         await Wait.ForAsync(async () => (await ToolAsync("doctor")).Should().MatchRegex("warning tokens +A token expires at"));
         await other.StopAsync();
-        (await ToolAsync("token list --csv")).Should().MatchRegex("(?m)^app,.*,not since").And.Contain("uses on node 1 are not included");
+        (await ToolAsync("token list --csv"))
+            .Should()
+            .MatchRegex("(?m)^app,.*,not since")
+            .And.Contain("token usage on node 1 is not included");
 
         async Task<string> ToolAsync(string command)
         {

@@ -401,7 +401,7 @@ public sealed class HranaRecoveryTests(ApiCluster api) : IClassFixture<ApiCluste
         await ExecuteAsync(other, "DELETE FROM t");
 
         stream.Baton = null;
-        (await stream.ExecuteAsync(Insert)).Should().Contain("has failed or was skipped in an earlier attempt");
+        (await stream.ExecuteAsync(Insert)).Should().Contain("failed or was skipped in an earlier attempt");
 
         (await other.ExecuteAsync("SELECT count(*) FROM t")).Should().Be("0");
     }

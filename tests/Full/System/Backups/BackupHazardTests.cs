@@ -202,7 +202,7 @@ public sealed class BackupHazardTests
         {
             var value = Convert.ToBase64String(RandomNumberGenerator.GetBytes(750_000));
             (await cluster.Master.ExecAsync("UPDATE t SET v = length(?)", value)).IsOk.Should().BeTrue();
-            return cluster.Master.Log.Contains("That room is for the next backup", StringComparison.Ordinal);
+            return cluster.Master.Log.Contains("The remaining space is reserved for the next backup", StringComparison.Ordinal);
         });
         for (var i = 0; i < 2; i++)
         {
@@ -294,7 +294,7 @@ public sealed class BackupHazardTests
         (await cluster.Master.ExecAsync("CREATE DATABASE shop")).IsOk.Should().BeTrue();
         (await cluster.Master.StopAsync()).Should().Be(0);
 
-        (await place.CheckAsync("--replay")).Output.Should().Contain("brought back 2 databases").And.Contain("Everything is intact");
+        (await place.CheckAsync("--replay")).Output.Should().Contain("recovered 2 databases").And.Contain("Everything is intact");
 
         cluster.Master.Start("--backup-to", place.Backups, "--backup-every", "1s", "--backup-keep", "1000");
         await cluster.WaitUntilReadyAsync();

@@ -110,7 +110,9 @@ public sealed class DamagedBackupTests : IAsyncLifetime
         Directory.CreateDirectory(path);
 
         (await _place.CheckAsync()).Error.Should().Contain("These databases are affected: idle.");
-        (await _cluster.ToolAsync("restore", "--from", _place.Backups, "--replace")).Error.Should().Contain("These are unchanged: idle.");
+        (await _cluster.ToolAsync("restore", "--from", _place.Backups, "--replace"))
+            .Error.Should()
+            .Contain("These databases are unchanged: idle.");
     }
 
     [Fact]
@@ -122,9 +124,9 @@ public sealed class DamagedBackupTests : IAsyncLifetime
         File.Delete(Directory.GetFiles(_place.Archive, $"*-{index}.db").Single());
         await using var restored = BackedUpCluster.Create(_place);
 
-        (await _place.CheckAsync()).Output.Should().MatchRegex($"The archive lacks the entries [0-9]+ to {index} ");
+        (await _place.CheckAsync()).Output.Should().MatchRegex($"The archive is missing the entries [0-9]+ to {index} ");
         restored.Master.Start("--restore-from", _place.Backups);
-        await Wait.ForAsync(() => restored.Processes.Logs.Should().MatchRegex($@"The archive lacks the entries [0-9]+ to {index}\."));
+        await Wait.ForAsync(() => restored.Processes.Logs.Should().MatchRegex($@"The archive is missing the entries [0-9]+ to {index}\."));
     }
 
     [Fact]
@@ -140,7 +142,7 @@ public sealed class DamagedBackupTests : IAsyncLifetime
         await _cluster.RunAsync("shop", "DELETE FROM t");
 
         (await _place.ToolAsync("backup", "--check", "--from", tar)).Error.Should().Contain("These databases are affected: idle.");
-        (await _cluster.ToolAsync("restore", "--from", tar, "--replace")).Error.Should().Contain("These are unchanged: idle.");
+        (await _cluster.ToolAsync("restore", "--from", tar, "--replace")).Error.Should().Contain("These databases are unchanged: idle.");
         (await _cluster.ReadAsync("shop")).Should().Be("shop later");
     }
 

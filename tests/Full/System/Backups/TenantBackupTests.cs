@@ -106,13 +106,13 @@ public sealed class TenantBackupTests : IAsyncLifetime
         var unchanged = await ToolAsync("restore", "--from", path, "--replace");
         unchanged
             .Error.Should()
-            .Contain("\"shop\" is only as of")
-            .And.Contain("Restored 2 of 4 databases. These are unchanged: other, young.");
+            .Contain("\"shop\" is available only as of")
+            .And.Contain("Restored 2 of 4 databases. These databases are unchanged: other, young.");
         (await RunAsync("shop", "SELECT v FROM t")).Rows.Should().Be("[[1]]");
         await RunAsync("main", "DROP DATABASE young");
         var rolled = await ToolAsync("restore", "--from", path, "--replace", "--archive", PathOf("log"), "--at", $"{last}");
 
-        rolled.Error.Should().Contain("checksum is wrong").And.Contain("Restored 3 of 4 databases. These are unchanged: other.");
+        rolled.Error.Should().Contain("checksum is wrong").And.Contain("Restored 3 of 4 databases. These databases are unchanged: other.");
         (await RunAsync("shop", "SELECT v FROM t")).Rows.Should().Be("[[20]]");
         (await RunAsync("young", "SELECT v FROM t")).Rows.Should().Be("[[7]]");
     }
@@ -213,7 +213,7 @@ public sealed class TenantBackupTests : IAsyncLifetime
         await Node.PostAsync("/tokens", """{"name":"bob","role":"read","databases":["shop"]}""");
         string[] restore = ["restore", "shop", "--from", path, "--replace"];
 
-        (await ToolAsync(restore)).Error.Should().Contain("would read the earlier data: bob.");
+        (await ToolAsync(restore)).Error.Should().Contain("would gain access to its data: bob.");
         (await SendAsync("shop", "SELECT v FROM t")).Detail.Should().Contain("no such table");
         await Node.DeleteAsync("/tokens/bob");
         await RequireToolAsync(restore);

@@ -123,7 +123,7 @@ public sealed class TimelineTests : IAsyncLifetime
 
         var refused = await cluster.ToolAsync("restore", "shop", "--at", ofA, "--replace", "--tokens");
 
-        refused.Error.Should().Contain("would read the earlier data: b, newer.");
+        refused.Error.Should().Contain("would gain access to its data: b, newer.");
         (await cluster.SendAsync("shop", "SELECT a FROM t", token)).Rows.Should().Be("""[["b"],["mistake"]]""");
         await cluster.RequireToolAsync("restore", "shop", "--at", ofB, "--replace");
         (await cluster.ReadAsync("shop")).Should().Be("b", "a database's own backups are restored, whatever tokens it has got since");
@@ -207,7 +207,7 @@ public sealed class TimelineTests : IAsyncLifetime
         );
 
         (await copy.ReadAsync("shop")).Should().Be("common 0 1 2 3 4");
-        result.Error.Should().Contain("the writes of the original");
+        result.Error.Should().Contain("writes of the original cluster");
     }
 
     [Fact]

@@ -124,7 +124,7 @@ public sealed class AddressTests
         (await ListAsync(token: "", "--base-port", $"{FreePorts.Find(5)}")).Should().Contain("connection refused");
 
         File.SetUnixFileMode(file, UnixFileMode.UserRead | UnixFileMode.OtherWrite);
-        (await ListAsync(Admin)).Should().Contain("all users can change it");
+        (await ListAsync(Admin)).Should().Contain("is writable by all users");
         File.SetUnixFileMode(file, UnixFileMode.UserRead);
         await RunAsync("chown", token: "", ["1234567890", file]);
         (await ListAsync(Admin)).Should().Contain("belongs to another user");

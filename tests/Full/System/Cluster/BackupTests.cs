@@ -283,7 +283,7 @@ public sealed class BackupTests : IDisposable
         await File.WriteAllBytesAsync(best, (await File.ReadAllBytesAsync(best))[..^5000]);
         (exitCode, error) = await RunAsync(RestoreTool.Create(), fresh.Master, "--from", backups, "--replace");
         exitCode.Should().Be(ExitCode.Failure);
-        error.Should().Contain("The file is damaged").And.Contain($"To restore the next older backup, name it: {stale}.");
+        error.Should().Contain("The file is damaged").And.Contain($"To restore the next older backup, specify it: {stale}.");
         (await fresh.Master.QueryAsync("SELECT a FROM t")).Rows.Should().Be("[[1],[2]]");
     }
 

@@ -331,7 +331,7 @@ public sealed class ClusterToolTests : IDisposable
     [InlineData("Unknown argument 2", "1", "2", "--", "true")]
     [InlineData("--base-port", "1", "--base-port")]
     [InlineData("too high for 2 ports", "1", "--base-port", "65535")]
-    [InlineData("--data requires a folder", "1", "--data", "")]
+    [InlineData("--data requires a directory", "1", "--data", "")]
     [InlineData("\"--colour\" is unknown", "1", "--colour")]
     [InlineData("after -- is missing", "1", "--")]
     public async Task Invalid_arguments_are_explained(string reason, params string[] arguments)

@@ -92,7 +92,7 @@ public sealed class ExtensionTests : IAsyncLifetime
         (cluster[2].Log.Split("the copy is installed").Length - 1)
             .Should()
             .Be(3, "it gives up after three bad copies\n{0}", cluster[2].Log);
-        (await cluster[2].GetAsync("/status")).Text.Should().Contain("3 copies in a row were bad");
+        (await cluster[2].GetAsync("/status")).Text.Should().Contain("3 copies in a row turned out to be bad");
         (await cluster[2].IsReadyAsync()).Should().BeFalse();
         (await cluster[1].ExecAsync("INSERT INTO t VALUES (1)")).Status.Should().Be(200);
     }

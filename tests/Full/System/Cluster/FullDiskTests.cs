@@ -56,7 +56,10 @@ public sealed class FullDiskTests : IAsyncDisposable
         await _cluster.WaitUntilAsync("the disks stay full", async () =>
         {
             await FillAsync();
-            return (await _cluster.Master.GetAsync("/cluster")).Text.Contains("no room for writes that add data", StringComparison.Ordinal)
+            return (await _cluster.Master.GetAsync("/cluster")).Text.Contains(
+                    "not enough for writes that add data",
+                    StringComparison.Ordinal
+                )
                 && (await _cluster.Master.ExecAsync($"CREATE DATABASE d{Guid.NewGuid():N}")).Code == "disk_full";
         });
         (await _cluster.Master.GetAsync("/backup/main")).Code.Should().Be("disk_full");

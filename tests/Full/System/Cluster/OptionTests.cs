@@ -174,7 +174,7 @@ public sealed class OptionTests : IDisposable
                 + " --backup-key-file {folder}/backup.key --allow-unencrypted",
             "Everything is intact"
         );
-        await ShouldPrintAsync("backup --check --replay --from {folder}/all.tar --extensions {folder}/extensions", "A trial restore");
+        await ShouldPrintAsync("backup --check --replay --from {folder}/all.tar --extensions {folder}/extensions", "A test restore");
         await ShouldPrintAsync("import copy {folder}/main.db --replace --extensions {folder}/extensions", "copy");
         foreach (var shell in (string[])["bash", "zsh", "fish", "powershell"])
         {

@@ -27,7 +27,7 @@ public sealed class RecoveryTests
             var write = await cluster[0].ExecAsync("CREATE TABLE t (a)");
             write.Detail.Should().Contain("node 1 has lost its log").And.Contain("cannot reach node 2");
             write.Detail.Should().NotContain("recover", "a missing node may return");
-            (await cluster[1].GetAsync("/health/ready")).Detail.Should().Contain("waits for the other voters to add it");
+            (await cluster[1].GetAsync("/health/ready")).Detail.Should().Contain("is waiting for the other voters to add it");
             (await RunAsync(cluster, "status", "--url", cluster[1].Address.ToString()))
                 .Output.Should()
                 .Contain("does not know the members");
@@ -74,7 +74,7 @@ public sealed class RecoveryTests
             "--timeline",
             BackupName.TryParse(old)!.Timeline!
         );
-        (tool.Code, tool.Error.Contains("no writes of this cluster's timeline", StringComparison.Ordinal))
+        (tool.Code, tool.Error.Contains("no writes from this cluster's timeline", StringComparison.Ordinal))
             .Should()
             .Be((0, true), tool.Error);
         (await cluster.Master.QueryAsync("SELECT a FROM t")).Rows.Should().Be("""[["before"]]""");
@@ -191,7 +191,7 @@ public sealed class RecoveryTests
         var (code, output, error) = await RunAsync(cluster, "verify", "--repair");
         code.Should().Be(1);
         output.Should().Contain("main, table t").And.Contain("show-all --database main").And.Contain("--keep");
-        (await RunAsync(cluster, "verify", "--keep", "1")).Error.Should().Contain("need each other");
+        (await RunAsync(cluster, "verify", "--keep", "1")).Error.Should().Contain("must be used together");
         (await RunAsync(cluster, "verify", "--keep", "7", "--database", "main")).Error.Should().Contain("no node 7");
         (code, output, error) = await RunAsync(cluster, "verify", "--keep", "1", "--database", "main");
         code.Should().Be(0, output + error);

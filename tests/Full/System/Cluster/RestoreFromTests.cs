@@ -152,7 +152,7 @@ public sealed class RestoreFromTests : IDisposable
         await ShouldFailAsync("The list is damaged");
 
         await File.WriteAllBytesAsync(list, content);
-        await ShouldFailAsync("has no log of the backup's cluster");
+        await ShouldFailAsync("contains no log from the cluster that made the backup");
         var entry = Path.GetFileNameWithoutExtension(list).Split('-')[^1];
         await ShouldFailAsync("The timeline 00000000 cannot be restored", "--timeline", "00000000");
 

@@ -62,7 +62,7 @@ public sealed class SqlFeatureTests
         await cluster.WaitUntilReadyAsync();
 
         await ShouldBeIdenticalAsync(cluster);
-        cluster.Logs.Should().NotContain("has another result than on the leader");
+        cluster.Logs.Should().NotContain("has a different result than on the leader");
         cluster[2].Log.Should().NotContainAny(["Installed a snapshot", "the copy is installed"], "it must execute the writes itself");
     }
 

@@ -215,7 +215,7 @@ public sealed class TokenClusterTests
         await File.WriteAllTextAsync(file, "another secret of some length");
         (await RunAsync(cluster, null, 1, "token", "init", "--cluster-secret-file", file))
             .Errors.Should()
-            .Contain("does not have the current cluster secret");
+            .Contain("does not contain the current cluster secret");
         (await RunAsync(cluster, null, 2, "token", "init", "--cluster-secret-file", "nowhere")).Errors.Should().Contain("nowhere");
         (await SendAsync(cluster[0], HttpMethod.Get, "/status", null, BearerToken.OfSecret(ClusterSecret.ReadFile(secretFile)[0])))
             .Status.Should()

@@ -118,7 +118,7 @@ public sealed class EmbeddedBackupTests : IDisposable
     [Fact]
     public void Invalid_options_of_backups_are_explained()
     {
-        Check(new() { BackupTo = "s3://" }, "BackupTo is \"s3://\"; use a folder*");
+        Check(new() { BackupTo = "s3://" }, "BackupTo is \"s3://\"; use a directory*");
         Check(new() { BackupKeep = 0 }, "BackupKeep is 0*");
         Check(new() { BackupEvery = TimeSpan.Zero }, "BackupEvery is 0 s; it must be from 1 s to 365 d.");
         Check(new() { ArchivePrune = true }, "ArchivePrune requires BackupTo and Archive.");

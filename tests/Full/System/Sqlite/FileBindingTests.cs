@@ -147,7 +147,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         });
         DistDbSqlite.Replicate(_file.Path, new DistDbDataSource(_file.ConnectionString, handler));
 
-        RequireRefusal("*already has other content*move the file away*");
+        RequireRefusal("*already contains different data*move the file away*");
 
         other.Run(Rows).Should().Be("new");
         File.ReadAllBytes(_file.Path).Should().Equal(File.ReadAllBytes(_file.PlainPath));
@@ -163,7 +163,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         CreateFile(change);
         _file.Restart();
 
-        RequireRefusal("*already has other content*");
+        RequireRefusal("*already contains different data*");
     }
 
     [Theory]
@@ -213,7 +213,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         copy.Invoking(path => Run(path, "DELETE FROM t"))
             .Should()
             .Throw<SqliteException>()
-            .WithMessage($"*is a copy of the one at {live}*");
+            .WithMessage($"*is a copy of the marker at {live}*");
 
         Run(live, Rows).Should().Be("old");
     }
@@ -336,7 +336,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         (!isCreatedAgain || (await shared.Cluster.Master.ExecAsync($"CREATE DATABASE {_file.Database}")).IsOk).Should().BeTrue();
         _file.Restart();
 
-        RequireRefusal("*is gone or empty*delete the marker*");
+        RequireRefusal("*is missing or empty*delete the marker*");
 
         File.Delete(_file.Path);
         _file.Run($"{Seed}; {Rows}").Should().Be("old");
@@ -348,7 +348,7 @@ public sealed class FileBindingTests(SharedCluster shared) : IClassFixture<Share
         _file.Run(Seed);
         DistDbSqlite.Replicate(_file.Path, $"{_file.ConnectionString};Database=main");
 
-        RequireRefusal($"*stands for the database \"{_file.Database}\", not for \"main\"*");
+        RequireRefusal($"*refers to the database \"{_file.Database}\", not to \"main\"*");
     }
 
     [Fact]

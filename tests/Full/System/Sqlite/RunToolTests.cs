@@ -32,7 +32,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
             );
             var output = await RunAsync(ExitCode.Success, local.Replace("dotnet App.dll", $"{_application} app.db '{Count}'"));
             output.Should().Contain($"app.db: {index + 2}");
-            output.Contains("are no backups").Should().Be(index < 2);
+            output.Contains("is not a backup").Should().Be(index < 2);
         }
     }
 
@@ -123,7 +123,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     {
         var script = $"distdb run --file a.db --database a -- {_application} :memory: \"ATTACH 'a.db' AS a; CREATE TABLE a.t (b)\"";
 
-        (await RunAsync(ExitCode.Failure, script)).Should().Contain("a.db has changed as a local file");
+        (await RunAsync(ExitCode.Failure, script)).Should().Contain("a.db was modified locally");
     }
 
     [Fact]
@@ -197,7 +197,7 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
         (await RunAsync(ExitCode.Success, "umask 0; stat -c %a $(distdb run --extract image/hook) image/hook image"))
             .Should()
             .Contain("644\n755\n755");
-        (await RunAsync(ExitCode.Failure, "mkdir -m 777 open; distdb run --extract open")).Should().Contain("all users can change it");
+        (await RunAsync(ExitCode.Failure, "mkdir -m 777 open; distdb run --extract open")).Should().Contain("is writable by all users");
     }
 
     /// <summary>SQLite3MC.PCLRaw.provider 2.4.0 encrypts the file if the program runs alone.</summary>
@@ -251,13 +251,13 @@ public sealed class RunToolTests(SharedCluster shared) : IClassFixture<SharedClu
     }
 
     [Theory]
-    [InlineData("--file a.db --database a", "Name either a program")]
+    [InlineData("--file a.db --database a", "Specify either a program")]
     [InlineData("--file a.db -- true", "its own --database")]
     [InlineData("--file a.db --file b.db --database a --database A -- true", "its own --database")]
     [InlineData("--file a.db --database a/b -- true", "not a valid database name")]
     [InlineData("--fiel a.db --database a -- true", "\"--fiel\" is unknown")]
     [InlineData("--file a.db --database a -- no-such-program", "was not found")]
-    [InlineData("--file a.db --database a --keywords Token=x -- true", "its own option")]
+    [InlineData("--file a.db --database a --keywords Token=x -- true", "a separate option")]
     public async Task Wrong_usage_starts_nothing(string arguments, string message) =>
         (await RunAsync(ExitCode.WrongUsage, $"distdb run {arguments}")).Should().Contain(message);
 

@@ -101,7 +101,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
 
         (await _shops.MigrateAsync(Failure, "--baseline", "2"))
             .Should()
-            .Match("The number 2 was not applied.*behind\n*1 failed, 1 recorded.");
+            .Match("Migration 2 was not applied.*behind\n*1 failed, 1 recorded.");
 
         await _shops.DropAsync("behind");
         (await _shops.MigrateAsync(Success)).Should().Be("1 database: 1 up to date.");
@@ -114,7 +114,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
     [InlineData("CASCADE", Off + Rebuild + On + "DELETE FROM p; INSERT INTO p(x) VALUES('new');", "FOREIGN KEY constraint failed")]
     [InlineData("CASCADE", """CREATE TABLE n(id, b); INSERT INTO n("id","b") SELECT "id","b" FROM p""", "no such column: b")]
     [InlineData("CASCADE", Off + On + Purge + "INSERT INTO purge VALUES (1); INSERT INTO p VALUES (1)", "FOREIGN KEY constraint failed")]
-    [InlineData("CASCADE", Off + On + "REPLACE INTO p VALUES (1)", "This may replace the parents of rows of \"c\"")]
+    [InlineData("CASCADE", Off + On + "REPLACE INTO p VALUES (1)", "This statement may replace the parent rows of \"c\"")]
     [InlineData("NO ACTION", Rebuild, "FOREIGN KEY constraint failed")]
     public async Task A_file_that_would_change_other_data_fails_in_the_check_and_in_the_run(string action, string file, string reason)
     {
@@ -144,7 +144,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
         await CreateAsync(Related + string.Concat(triggers.Select((trigger, i) => $"CREATE TRIGGER t{i} AFTER {trigger}; END;")));
         _shops.Write("1.sql", Off + On + sql);
 
-        (await _shops.MigrateAsync(Failure)).Should().StartWith("1.sql:1: This may replace the parents");
+        (await _shops.MigrateAsync(Failure)).Should().StartWith("1.sql:1: This statement may replace the parent rows");
     }
 
     [Theory]
@@ -249,7 +249,7 @@ public sealed class ForeignMigrationTests(SharedNode shared) : IClassFixture<Sha
 
         (await _shops.MigrateAsync(Success))
             .Should()
-            .Be("Moved to another cluster, so run the command there too: gone\n1 database: 1 migrated.");
+            .Be("These databases have moved to another cluster, so run the command there too: gone\n1 database: 1 migrated.");
         JsonElement.Parse(await _shops.MigrateAsync(Success, "--json")).GetProperty("moved")[0].GetString().Should().Be("gone");
     }
 

@@ -94,7 +94,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
     [InlineData(
         "DROP TABLE distdb_migrations; CREATE VIEW distdb_migrations(number, name, checksum) AS WITH n(i) AS "
             + "(SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 200000) SELECT i, format('%5000d', i), '' FROM n",
-        "not records"
+        "not migration records"
     )]
     public async Task A_tenant_that_changes_its_records_fails_alone_with_keep_going(string change, string reason)
     {
@@ -121,7 +121,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
         _shops.Write("2_row.sql", "INSERT INTO t VALUES (1)");
         _shops.Write("3_u.sql", "CREATE TABLE u (a)");
 
-        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Match("*lost records*\n  1 database: a\n*1 migrated*");
+        (await _shops.MigrateAsync(Failure, "--keep-going")).Should().Match("*lost migration records*\n  1 database: a\n*1 migrated*");
 
         (await _shops.QueryAsync("SELECT count(*) FROM t")).Should().Be("a,2 b,1");
     }
@@ -264,7 +264,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
         _shops.Write("1_family.sql", "PRAGMA foreign_keys = OFF;" + Family);
         _shops.Write("2_cascade.sql", "DELETE FROM parents WHERE id = 2");
 
-        (await _shops.MigrateAsync(Failure, "--check")).Should().Contain("The rehearsal has no foreign keys after 1_family.sql.");
+        (await _shops.MigrateAsync(Failure, "--check")).Should().Contain("The check runs without foreign keys after 1_family.sql.");
         await _shops.MigrateAsync(Success);
 
         (await _shops.QueryAsync("SELECT parent FROM children")).Should().Be("a,1");
@@ -319,7 +319,7 @@ public sealed class MigrateTests(SharedNode shared) : IClassFixture<SharedNode>,
 
         (await _shops.ShellAsync(Failure, "--databases", _shops["?"], "--csv", "-c", "SELECT * FROM t"))
             .Should()
-            .Match("database,n\na,1\na,2\ne,4\ndistdb: b, d: no such table: t*\ndistdb: c: The result has other columns than in a.*");
+            .Match("database,n\na,1\na,2\ne,4\ndistdb: b, d: no such table: t*\ndistdb: c: The result has different columns than in a.*");
         (await _shops.ShellAsync(Success, "--databases", _shops["L*"], "--json", "-c", "SELECT 1 AS a; SELECT 2 AS b"))
             .Should()
             .Be("[{\"database\":\"long\",\"a\":1}]\n[{\"database\":\"long\",\"b\":2}]");

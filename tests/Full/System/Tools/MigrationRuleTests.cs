@@ -200,7 +200,7 @@ public sealed class MigrationRuleTests(SharedNode shared) : IClassFixture<Shared
         _shops.Write("1.sql", "DROP TABLE IF EXISTS t; CREATE TABLE t(a)");
         (await _shops.MigrateAsync(Failure, "--status"))
             .Should()
-            .Contain("--baseline 1, and --databases for only those that have applied it");
+            .Contain("--baseline 1, and limit --databases to the databases that have applied it");
 
         string[] baseline = [.. _shops.Migrate.Select(argument => argument == _shops["*"] ? _shops["b"] : argument), "--baseline", "1"];
         (await FakeCluster.RunToolAsync(baseline)).ExitCode.Should().Be(Success);

@@ -32,7 +32,7 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
         var result = await FakeCluster.RunToolAsync("import", _shops["a"], path, "--replace", "--url", $"{Node.Address}");
 
         result.ExitCode.Should().Be(Failure);
-        result.Error.Should().Contain("has no table");
+        result.Error.Should().Contain("contains no tables");
         (await _shops.QueryAsync("SELECT * FROM t")).Should().Be("a,1");
     }
 
@@ -130,7 +130,7 @@ public sealed class MistakenInputTests(SharedNode shared) : IClassFixture<Shared
         var result = await FakeCluster.RunToolAsync("shell", "--url", $"{new Uri(Node.Address, "/db/shop/")}", "-c", "DELETE FROM w");
 
         result.ExitCode.Should().Be(WrongUsage);
-        result.Error.Should().Contain("has a path");
+        result.Error.Should().Contain("contains a path");
         (await Node.QueryAsync("SELECT * FROM w")).Rows.Should().Be("[[1]]");
     }
 }

@@ -241,7 +241,7 @@ public sealed class RoundTripTests(SharedNode shared) : IClassFixture<SharedNode
         var command = $"echo 'CREATE TABLE t(a);' | distdb import piped /dev/stdin --url {Cluster.Master.Address}";
         var (exitCode, output) = await BashCommand.RunAsync(_folder.FullName, command);
         exitCode.Should().Be(ExitCode.WrongUsage, output);
-        output.Should().Contain("Save it in a file first");
+        output.Should().Contain("Save the data to a file first");
     }
 
     private static void Insert(SqliteConnection connection, string sql, object value)
