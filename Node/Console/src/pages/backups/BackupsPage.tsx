@@ -61,7 +61,7 @@ export default function BackupsPage() {
               <ScheduleTable nodes={scheduling} />
             ) : (
               <EmptyState title="No backups are scheduled">
-                Start the nodes with <Code>--backup-to</Code> and a folder or <Code>s3://bucket/prefix</Code>.
+                Start the nodes with <Code>--backup-to</Code> and a directory or <Code>s3://bucket/prefix</Code>.
               </EmptyState>
             )}
           </Panel>

@@ -93,19 +93,21 @@ function Box({ database, box: { table, columns, hidden, x, y, width, height }, k
       <svg x={x} y={y} width={width} height={height} aria-hidden="true">
         <rect className="diagram-box" x={0.5} y={0.5} width={width - 1} height={height - 1} rx={4} />
         <text className="diagram-name" x={10} y={headPx - 9}>
-          {table.name}{' '}
-        </text>
+          {table.name}
+        </text>{' '}
         <line x1={0} x2={width} y1={headPx - 0.5} y2={headPx - 0.5} />
-        {columns.map((c, i) => (
+        {/* The spaces are not drawn. They separate the words in the link's text. */}
+        {columns.flatMap((c, i) => [
           <g key={c.name} data-key={c.primary_key || own.some(k => k.columns.includes(c.name)) || undefined}>
             <text x={10} y={headPx + i * rowPx + 14}>
-              {c.name}{' '}
-            </text>
+              {c.name}
+            </text>{' '}
             <text className="diagram-type" x={width - 8} y={headPx + i * rowPx + 14}>
-              {typeOf(c)}{' '}
+              {typeOf(c)}
             </text>
-          </g>
-        ))}
+          </g>,
+          ' ',
+        ])}
         {hidden > 0 && (
           <text x={10} y={headPx + columns.length * rowPx + 14}>
             {rest}

@@ -36,7 +36,7 @@ export function MoveDialog({ id, members, onClose }: MoveDialogProps) {
     >
       <Stack gap="sm">
         <Text size="sm">
-          All other nodes will connect to node {id} at this address. Run the node there, with its data folder. Until it is reachable, the
+          All other nodes will connect to node {id} at this address. Run the node there, with its data directory. Until it is reachable, the
           other nodes continue without it.
         </Text>
         <TextInput

@@ -63,7 +63,7 @@ export function VerificationTab() {
         <ConfirmDialog title="Verify and repair" action="Repair" onConfirm={() => verify(true)} onClose={() => setAsking(false)}>
           <Text size="sm">
             Nodes that differ from the majority will replace those databases with copies from another node, and reject requests until then.
-            The old files are kept in the quarantine folder.
+            The old files are kept in the quarantine directory.
           </Text>
         </ConfirmDialog>
       )}
